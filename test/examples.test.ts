@@ -13,13 +13,13 @@ import t, { type Test } from 'tap'
 import { parseFlags } from '../src/cli/flags.js'
 import { checkOption, parseOptions } from '../src/options/parse.js'
 import { defaultText, type OptionName } from '../src/options/registry.js'
-import { freePorts, printed, Run, serve } from './cli/run.js'
+import { Client } from './clients/tcp.js'
 import { request as scgiRequest } from './features/scgi/requests.js'
 import { Serving } from './features/scgi/serving.js'
-import { Client } from './process/client.js'
-import { complaints } from './process/complaints.js'
+import { complaints } from './harness/complaints.js'
+import { patience, until } from './harness/processes.js'
+import { freePorts, printed, Run, serve } from './harness/run.js'
 import { accepting, peerDirectory, startPeer, without } from './process/peers.js'
-import { patience, until } from './process/processes.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const command = join(root, 'dist/cli/main.js')

@@ -20,7 +20,7 @@ inCopy('posix', (_, copy) => {
     .map((file) => file.slice(0, -'.test.ts'.length))
   const all = names.filter((name) => !ofLinux.includes(name))
   const files = named.length > 0 ? named : all.map((name) => `test/process/${name}.test.ts`)
-  // Tests of what needs more than POSIX see this variable (test/process/posix-only.ts).
+  // Tests of what needs more than POSIX see this variable (test/harness/posix-only.ts).
   const env = { ...process.env, PREFORKD_POSIX_ONLY: '1' }
   run(process.execPath, ['test/all.mjs', ...files], { cwd: copy, env })
 })

@@ -3,9 +3,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { Client } from '../process/client.js'
+import { Client } from '../clients/tcp.js'
+import { fixture, freePorts, Run } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
-import { fixture, freePorts, Run } from './run.js'
 
 const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
 const listens =

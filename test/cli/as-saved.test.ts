@@ -6,7 +6,7 @@ import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
 import { heedPort } from '../../src/cli/platform-port.js'
 import { whyNoProgram } from '../../src/features/programs/program-file.js'
-import { fixture, Run } from './run.js'
+import { fixture, Run } from '../harness/run.js'
 
 const flagsOf = (argv: readonly string[]) => parseFlags(argv) as ServerFlags
 

@@ -5,8 +5,8 @@ import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { complaints } from '../process/complaints.js'
-import { fairNow } from '../process/fair-time.js'
+import { complaints } from '../harness/complaints.js'
+import { fairNow } from '../harness/fair-time.js'
 import {
   descriptorsOf,
   descriptorsOfKid,
@@ -15,8 +15,8 @@ import {
   pass,
   signal,
   until,
-} from '../process/processes.js'
-import { fixture, Run, type RunOptions, serve } from './run.js'
+} from '../harness/processes.js'
+import { fixture, Run, type RunOptions, serve } from '../harness/run.js'
 
 const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
 import { UsageError } from '../../src/errors.js'
 import { titles } from '../../src/tools/conform/run.js'
-import { fixture, Run } from './run.js'
+import { fixture, Run } from '../harness/run.js'
 
 /** A busy machine is no fault of a kid's. */
 const patient = ['--accept-timeout', '10s', '--done-timeout', '20s', '--ready-timeout', '30s']

@@ -7,10 +7,10 @@ import { test } from 'tap'
 import { Control } from '../../src/features/admin/ctl/ctl-client.js'
 import { runNamed } from '../../src/features/admin/ctl/ctl-commands.js'
 import { recordedIn } from '../../src/tools/simulate/sizing/load.js'
+import { pass, patience } from '../harness/processes.js'
+import { fixture, serve } from '../harness/run.js'
+import { socketPath } from '../harness/served.js'
 import { noOtherUser } from '../process/another-user.js'
-import { socketPath } from '../process/harness.js'
-import { pass, patience } from '../process/processes.js'
-import { fixture, serve } from './run.js'
 
 const hangs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
 

@@ -9,10 +9,10 @@ import { Control } from '../../src/features/admin/ctl/ctl-client.js'
 import { runNamed } from '../../src/features/admin/ctl/ctl-commands.js'
 import { chooseServer, findServers, type Which } from '../../src/features/admin/ctl/ctl-find.js'
 import { ask, Subscription } from '../features/admin/asking.js'
-import { socketPath } from '../process/harness.js'
-import { isAlive, patience, until, within } from '../process/processes.js'
+import { isAlive, patience, until, within } from '../harness/processes.js'
+import { fixture, printed, Run, serve } from '../harness/run.js'
+import { socketPath } from '../harness/served.js'
 import { noTerminal, Terminal } from './on-terminal.js'
-import { fixture, printed, Run, serve } from './run.js'
 
 const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 

@@ -5,8 +5,8 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { request } from 'node:http'
 import { createServer } from 'node:net'
 import { test } from 'tap'
-import { isAlive, until } from '../process/processes.js'
-import { fixture, freePorts, Run, serve } from './run.js'
+import { isAlive, until } from '../harness/processes.js'
+import { fixture, freePorts, Run, serve } from '../harness/run.js'
 
 const host = '127.0.0.1'
 const flags = ['--handler', fixture('handlers/says-its-index.js')]

@@ -7,7 +7,7 @@ import { test } from 'tap'
 import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
 import { heedPort } from '../../src/cli/platform-port.js'
-import { Run } from './run.js'
+import { Run } from '../harness/run.js'
 
 const skip = parseEnv === undefined && 'this Node.js cannot read such files'
 

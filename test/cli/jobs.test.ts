@@ -2,9 +2,9 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
+import { isAlive, until } from '../harness/processes.js'
+import { printed, Run } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
-import { isAlive, until } from '../process/processes.js'
-import { printed, Run } from './run.js'
 
 /** A worker that must be alone. It finishes its job when it hears that it must end. */
 const worker = `import { appendFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'

@@ -3,8 +3,8 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { groupFolders } from '../../src/system/processes/control-groups.js'
-import { until } from '../process/processes.js'
-import { fixture, Run } from './run.js'
+import { until } from '../harness/processes.js'
+import { fixture, Run } from '../harness/run.js'
 
 /** A group below our own with this limit in bytes; undefined if we may not make one. */
 function groupOf(limit: number): string | undefined {

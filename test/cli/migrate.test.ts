@@ -3,8 +3,8 @@
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { fixture, printed, Run, refused } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
-import { fixture, printed, Run, refused } from './run.js'
 
 test('the programs of pm2 run with the configuration that is made of its file', async (t) => {
   const cwd = peerDirectory(t)

@@ -3,8 +3,8 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { isAlive, offspring, signal, until } from '../process/processes.js'
-import { fixture } from './run.js'
+import { isAlive, offspring, signal, until } from '../harness/processes.js'
+import { fixture } from '../harness/run.js'
 
 const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 

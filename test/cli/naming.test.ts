@@ -3,7 +3,7 @@
 import { pino } from 'pino'
 import { createPreforker } from 'preforkd'
 import { test } from 'tap'
-import { fixture } from './run.js'
+import { fixture } from '../harness/run.js'
 
 test('a logger that was brought along says the name too, which a reload cannot change', async (t) => {
   const lines: Record<string, unknown>[] = []

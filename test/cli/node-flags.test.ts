@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
+import { fixture, Run, serve } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
-import { fixture, Run, serve } from './run.js'
 
 const tsx = fileURLToPath(import.meta.resolve('tsx'))
 

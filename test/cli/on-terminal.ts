@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import type { Test } from 'tap'
-import { until } from '../process/processes.js'
+import { until } from '../harness/processes.js'
 
 /** Its arguments are those of Linux. */
 const program = ['script', '-qefc'] as const

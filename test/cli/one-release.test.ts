@@ -3,8 +3,8 @@
 import { Agent, get } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
+import { within } from '../harness/processes.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { within } from '../process/processes.js'
 
 /** An app that names its release in all that it serves. */
 const release = (number: number) =>

@@ -14,9 +14,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { defaultText, textNames } from '../../src/options/registry.js'
-import { Client } from '../process/client.js'
-import { offspring, signal, until } from '../process/processes.js'
-import { printed, Run, type RunOptions, refused } from './run.js'
+import { Client } from '../clients/tcp.js'
+import { offspring, signal, until } from '../harness/processes.js'
+import { printed, Run, type RunOptions, refused } from '../harness/run.js'
 
 /** Answers with a word, after a line of its own logger that claims to be from another server. */
 const says = (word: string) => `export default (socket, kid) => {

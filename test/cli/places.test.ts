@@ -4,10 +4,10 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SocketAddress } from 'preforkd'
 import { test } from 'tap'
-import { Client } from '../process/client.js'
+import { Client } from '../clients/tcp.js'
+import { within } from '../harness/processes.js'
+import { fixture, freePorts, Run } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
-import { within } from '../process/processes.js'
-import { fixture, freePorts, Run } from './run.js'
 
 /** The body of the answer over a new connection, or what became of it instead. */
 async function ask(to: number | string, path = '/'): Promise<string> {

@@ -5,9 +5,9 @@ import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
+import { checkRefuses, fixture, Run, refused, serve } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
 import { peerDirectory } from '../process/peers.js'
-import { checkRefuses, fixture, Run, refused, serve } from './run.js'
 
 /** What a user may have written, by the names of the files. */
 const files: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 /** An app that can run only once, because it locks a file: reloaded, upgraded and recycled under load with `reloadStep: 0`; run with the others. */
 
 import { test } from 'tap'
+import { isAlive, until } from '../harness/processes.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { isAlive, until } from '../process/processes.js'
 
 /** A handler that starts only if no other process has its file. */
 const locks = (name: string) => `import { openSync, readFileSync, rmSync, writeSync } from 'node:fs'

@@ -5,11 +5,11 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { Client } from '../clients/tcp.js'
 import { serviceManager } from '../features/service/service-manager.js'
-import { Client } from '../process/client.js'
-import { socketPath } from '../process/harness.js'
-import { pass, until } from '../process/processes.js'
-import { checkRefuses, fixture, Run } from './run.js'
+import { pass, until } from '../harness/processes.js'
+import { checkRefuses, fixture, Run } from '../harness/run.js'
+import { socketPath } from '../harness/served.js'
 
 const handler = fixture('handlers/says-its-pid.js')
 const server = (name: string, more = {}) => ({

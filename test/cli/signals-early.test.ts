@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { test } from 'tap'
+import { until } from '../harness/processes.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { until } from '../process/processes.js'
 
 /** A configuration that is read until a file is there. */
 const slow = `import { existsSync, writeFileSync } from 'node:fs'

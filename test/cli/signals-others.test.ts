@@ -1,10 +1,10 @@
 /** TTIN, TTOU, WINCH, STOP and CONT to a real command, and exit code 125 from its kids; run with the other tests. */
 
 import { type Test, test } from 'tap'
-import { Client } from '../process/client.js'
+import { Client } from '../clients/tcp.js'
+import { lookAt, pass, until } from '../harness/processes.js'
+import { fixture, Run, serve } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { lookAt, pass, until } from '../process/processes.js'
-import { fixture, Run, serve } from './run.js'
 
 /** Stops processes, and settles when they are. */
 async function stop(pids: readonly number[]): Promise<void> {

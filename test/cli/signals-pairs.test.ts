@@ -5,9 +5,9 @@ import { type Test, test } from 'tap'
 import { actionOn, type Signal, signals } from '../../src/features/service/meaning.js'
 import type { Doing } from '../../src/parent/server/life.js'
 import { doingAfter } from '../features/service/doing-after.js'
+import { isAlive, until } from '../harness/processes.js'
+import { fixture } from '../harness/run.js'
 import { Signalled } from '../process/deploy.js'
-import { isAlive, until } from '../process/processes.js'
-import { fixture } from './run.js'
 
 /** Commands that run at once. */
 const atOnce = 4

@@ -3,11 +3,11 @@
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
-import { Client } from '../process/client.js'
+import { Client } from '../clients/tcp.js'
+import { heirOf, isAlive, until } from '../harness/processes.js'
+import { fixture } from '../harness/run.js'
+import { socketPath } from '../harness/served.js'
 import { Deploy, pidIn, Signalled, version } from '../process/deploy.js'
-import { socketPath } from '../process/harness.js'
-import { heirOf, isAlive, until } from '../process/processes.js'
-import { fixture } from './run.js'
 
 const flags = (deploy: Deploy) => [
   ...['--handler', deploy.handler, '--kids', '2', '--pid-file', deploy.path('pid')],

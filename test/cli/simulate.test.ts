@@ -3,8 +3,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { printed, Run, refused } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
-import { printed, Run, refused } from './run.js'
 
 const load = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
 

@@ -4,9 +4,9 @@ import { request } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
+import { until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { until } from '../process/processes.js'
-import { Run } from './run.js'
 
 const app = `export default (request, response) => response.end(String(process.pid))`
 

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { fixture, serve } from './run.js'
+import { fixture, serve } from '../harness/run.js'
 
 const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 const handler = fixture('handlers/logs.js')

@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { SocketAddress } from 'preforkd'
 import { type Test, test } from 'tap'
-import { Client } from '../process/client.js'
-import { isAlive, lookAt, offspring, until, within } from '../process/processes.js'
+import { Client } from '../clients/tcp.js'
+import { isAlive, lookAt, offspring, until, within } from '../harness/processes.js'
+import { fixture } from '../harness/run.js'
 import { noTerminal, Terminal } from './on-terminal.js'
-import { fixture } from './run.js'
 
 const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 

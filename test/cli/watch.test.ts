@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { type Test, test } from 'tap'
-import { serve } from './run.js'
+import { serve } from '../harness/run.js'
 
 type Files = Readonly<Record<string, string>>
 

@@ -5,9 +5,9 @@ import { openSync, readlinkSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { offspring, until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
-import { offspring, until } from '../process/processes.js'
-import { Run } from './run.js'
 
 const skip = process.platform !== 'linux' && 'only Linux can do that'
 

@@ -11,8 +11,8 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { connectTo, type Place } from '../process/client.js'
 import { ResponseReader } from './response.js'
+import { connectTo, type Place } from './tcp.js'
 
 export type { Place }
 

@@ -3,7 +3,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
-import { within } from '../process/processes.js'
+import { within } from '../harness/processes.js'
 import type { Arguments } from './arguments.js'
 import { hold } from './contest.js'
 import { beside } from './servers.js'

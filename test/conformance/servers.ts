@@ -4,8 +4,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { complaints } from '../process/complaints.js'
-import { until, withEnvironment, within } from '../process/processes.js'
+import { complaints } from '../harness/complaints.js'
+import { until, withEnvironment, within } from '../harness/processes.js'
 
 export const appNames = ['function', 'early', 'express', 'fastify', 'koa'] as const
 export type AppName = (typeof appNames)[number]

@@ -1,7 +1,7 @@
 /** The look at everything when a row is over: T1 to T9 of the matrix; whatever is wrong becomes a sentence. */
 
 import { readFileSync } from 'node:fs'
-import { lookAt, pass, until, within } from '../process/processes.js'
+import { lookAt, pass, until, within } from '../harness/processes.js'
 import type { AskedEnd } from './asked.js'
 import type { Bed } from './bed.js'
 import type { Server } from './server.js'

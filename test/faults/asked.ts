@@ -1,6 +1,6 @@
 /** A client of a row: it has an id, asks the handler for something, and knows what its end means. */
 
-import { Client, type Outcome, type Place } from '../process/client.js'
+import { Client, type Outcome, type Place } from '../clients/tcp.js'
 
 /** In milliseconds: whoever waits for longer was forgotten, also on a busy machine. */
 const patience = 60_000

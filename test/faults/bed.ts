@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
-import { until, withEnvironment } from '../process/processes.js'
+import { until, withEnvironment } from '../harness/processes.js'
 import { type Column, inColumn, usualPlace } from './columns.js'
 import { type Launch, Server } from './server.js'
 

@@ -1,6 +1,6 @@
 /** What a long run does to a server: one of these at a time, drawn at random; most are faults of groups A and F. */
 
-import { lookAt } from '../process/processes.js'
+import { lookAt } from '../harness/processes.js'
 import type { Bed } from './bed.js'
 import type { Server } from './server.js'
 

@@ -1,6 +1,6 @@
 /** Clients that connect again and again, for rows in which something happens under load. */
 
-import { pass } from '../process/processes.js'
+import { pass } from '../harness/processes.js'
 import type { AskedEnd } from './asked.js'
 import type { Server } from './server.js'
 

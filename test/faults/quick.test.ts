@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import t, { test } from 'tap'
-import { signal } from '../process/processes.js'
+import { signal } from '../harness/processes.js'
 import { columns } from './columns.js'
 import { type BuiltRow, titleOf, whyNot } from './row.js'
 import { rows } from './rows.js'

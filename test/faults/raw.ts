@@ -1,7 +1,7 @@
 /** Connections of rows that say what they like, bytes and all: no id, no ledger, and nobody misses them. */
 
 import type { Socket } from 'node:net'
-import { connectTo, type Place } from '../process/client.js'
+import { connectTo, type Place } from '../clients/tcp.js'
 
 /** How long, in milliseconds, one may take altogether. */
 const patience = 10_000

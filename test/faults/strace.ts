@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { until } from '../process/processes.js'
+import { until } from '../harness/processes.js'
 import type { Bed } from './bed.js'
 
 /** Calls that strace has interfered with, as lines of its output. */

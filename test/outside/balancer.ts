@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { pass, within } from '../process/processes.js'
+import { pass, within } from '../harness/processes.js'
 import type { ServerName } from './host.js'
 import { type HostName, Program } from './network.js'
 

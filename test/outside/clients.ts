@@ -2,7 +2,7 @@
 
 import { type Answer, Connection, now, type Place } from '../clients/http.js'
 import { type Entry, Ledger } from '../clients/ledger.js'
-import { until } from '../process/processes.js'
+import { until } from '../harness/processes.js'
 
 export interface Plan {
   /** Where requests go, in turn. */

@@ -1,7 +1,7 @@
 /** One host: its server, what is deployed there, and what it has begun to serve. */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { offspring, until } from '../process/processes.js'
+import { offspring, until } from '../harness/processes.js'
 import { manifestOf } from './manifests.js'
 import { type HostName, Program, placeOf } from './network.js'
 

@@ -1,7 +1,7 @@
 /** What happens to three hosts behind a balancer, while clients send requests. */
 
 import { now } from '../clients/http.js'
-import { pass, signal } from '../process/processes.js'
+import { pass, signal } from '../harness/processes.js'
 import { Balancer, type BalancerName } from './balancer.js'
 import { Clients } from './clients.js'
 import { Host, type ServerName } from './host.js'

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { offspring, pass, until } from '../process/processes.js'
+import { offspring, pass, until } from '../harness/processes.js'
 
 const run = promisify(execFile)
 

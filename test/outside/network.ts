@@ -2,7 +2,7 @@
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { until, within } from '../process/processes.js'
+import { until, within } from '../harness/processes.js'
 
 /** The addresses that examples/hosts has. */
 const addresses = {

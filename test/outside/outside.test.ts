@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import { test } from 'tap'
-import { offspring } from '../process/processes.js'
+import { offspring } from '../harness/processes.js'
 import { isImpossible, runScenario } from './run.js'
 import { scenarios } from './scenarios.js'
 

@@ -1,7 +1,7 @@
 /** A pod that is replaced while clients send requests, by the manifest and the delays of Kubernetes. */
 
 import { ask } from '../clients/http.js'
-import { pass } from '../process/processes.js'
+import { pass } from '../harness/processes.js'
 import { Clients } from './clients.js'
 import { Host } from './host.js'
 import { manifestOf } from './manifests.js'

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { now } from '../clients/http.js'
-import { isAlive, pass, until } from '../process/processes.js'
+import { isAlive, pass, until } from '../harness/processes.js'
 import { Clients } from './clients.js'
 import { Machine } from './machine.js'
 import { type Outcome, type Scenario, under } from './scenario.js'

@@ -6,7 +6,7 @@ import type { KidNumbers } from '../../src/parent/kids/spawn/wanted-kid.js'
 import { Actions, type Commander } from '../../src/parent/loop/actions.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
 import { realWorld } from '../../src/parent/loop/world.js'
-import { lookAt, until } from '../process/processes.js'
+import { lookAt, until } from '../harness/processes.js'
 
 test('if many kids are killed at once, and one dies before its turn, nobody hears of its end first', async (t) => {
   const options = parseOptions({ kid: ['sleep', '60'] })

@@ -8,7 +8,7 @@ import { forPeople } from '../../src/features/logs/for-people.js'
 import { KidOutput, type OutputLine } from '../../src/parent/kids/kid-output.js'
 import { outputLine } from '../../src/parent/news/log-lines.js'
 import { openPipe } from '../../src/system/descriptors.js'
-import { until } from '../process/processes.js'
+import { until } from '../harness/processes.js'
 
 /** A kid that is up if it is not `pending`, and what of its words is passed on. */
 function listening(t: Test, pending = false) {

@@ -4,7 +4,7 @@ import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import type { Options } from '../../src/options/registry.js'
 import { type KidEnd, KidProcess } from '../../src/parent/kids/kid-process.js'
-import { until } from '../process/processes.js'
+import { until } from '../harness/processes.js'
 
 /** Says that it is up, and then does nothing. */
 const quiet = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']

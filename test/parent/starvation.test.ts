@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { constants, setPriority } from 'node:os'
 import t from 'tap'
 import { Starvation } from '../../src/parent/kids/starvation.js'
-import { pass, signal } from '../process/processes.js'
+import { pass, signal } from '../harness/processes.js'
 
 t.test(
   'time without a core counts, time asleep, at work or stopped does not',

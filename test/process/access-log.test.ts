@@ -9,8 +9,8 @@ import { text } from 'node:stream/consumers'
 import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
 import { request } from '../features/scgi/requests.js'
-import { fixture, handler, type Served, withServer } from './harness.js'
-import { until } from './processes.js'
+import { until } from '../harness/processes.js'
+import { fixture, handler, type Served, withServer } from '../harness/served.js'
 
 const http = { handler: fixture('apps/sums-bodies.js'), protocol: 'http', kids: 1 } as const
 

@@ -7,8 +7,8 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { fixture, type Served, type ServerOptions, withNewServer } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import { fixture, type Served, type ServerOptions, withNewServer } from '../harness/served.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
 process.on('exit', () => rmSync(folder, { recursive: true }))

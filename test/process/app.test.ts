@@ -7,9 +7,9 @@ import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import type { SocketAddress } from 'preforkd'
-import { fairNow } from './fair-time.js'
-import { fixture, type Served, socketPath, withNewServer, withServer } from './harness.js'
-import { until, within } from './processes.js'
+import { fairNow } from '../harness/fair-time.js'
+import { until, within } from '../harness/processes.js'
+import { fixture, type Served, socketPath, withNewServer, withServer } from '../harness/served.js'
 
 /** The body of an answer, by a connection of its own. */
 async function ask(served: Served, listener = 0, path = ''): Promise<string> {

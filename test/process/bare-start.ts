@@ -4,8 +4,8 @@ import { spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
-import { socketPath } from './harness.js'
-import { isAlive, offspring, signal, until } from './processes.js'
+import { isAlive, offspring, signal, until } from '../harness/processes.js'
+import { socketPath } from '../harness/served.js'
 
 const program = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 

@@ -1,7 +1,7 @@
 /** Programs that listen by themselves take as many connections as they would alone, unless the user has set `slots`. */
 
-import type { Client } from './client.js'
-import { fixture, type Served, withServer } from './harness.js'
+import type { Client } from '../clients/tcp.js'
+import { fixture, type Served, withServer } from '../harness/served.js'
 
 const app = fixture('listening/patient.js')
 const head = 'Host: a\r\n\r\n'

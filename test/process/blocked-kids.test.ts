@@ -1,7 +1,7 @@
 /** Kids that block, hang or are stopped: who finishes, who is killed, and who is served elsewhere meanwhile. */
 
-import { fixture, type Served, withServer } from './harness.js'
-import { pass } from './processes.js'
+import { pass } from '../harness/processes.js'
+import { fixture, type Served, withServer } from '../harness/served.js'
 
 const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`
 const last = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`

@@ -1,6 +1,6 @@
 /** Blocking handlers: what they can do, and clients and handlers that misbehave; the kid serves on. */
 
-import { handler, withServer } from './harness.js'
+import { handler, withServer } from '../harness/served.js'
 
 const blocking = { ...handler('blocks-as-told'), blocking: 'on', kids: 1 } as const
 

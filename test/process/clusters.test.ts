@@ -5,8 +5,8 @@ import type { IncomingMessage } from 'node:http'
 import { get } from 'node:http'
 import { text } from 'node:stream/consumers'
 import type { SocketAddress } from 'preforkd'
-import { fixture, type Served, withServer } from './harness.js'
-import { until, within } from './processes.js'
+import { until, within } from '../harness/processes.js'
+import { fixture, type Served, withServer } from '../harness/served.js'
 
 interface Told {
   readonly id: number

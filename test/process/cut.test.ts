@@ -1,11 +1,11 @@
 /** Connections that end by a time limit are counted as cut, whatever is spoken on them; and keep-alive probes of the kernel. */
 
 import { spawnSync } from 'node:child_process'
+import type { ClientOptions } from '../clients/tcp.js'
 import { get, post } from '../features/http/serving.js'
-import type { ClientOptions } from './client.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from './harness.js'
+import { until } from '../harness/processes.js'
+import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { findPeer, without } from './peers.js'
-import { until } from './processes.js'
 
 const web = { handler: fixture('apps/says-what-it-serves.js'), protocol: 'http' } as const
 const scgi = { ...handler('speaks-scgi'), protocol: 'scgi' } as const

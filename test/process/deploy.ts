@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
-import { Run, type RunOptions } from '../cli/run.js'
-import { Client, type Outcome } from './client.js'
-import { isAlive, offspring, pass, until, within } from './processes.js'
+import { Client, type Outcome } from '../clients/tcp.js'
+import { isAlive, offspring, pass, until, within } from '../harness/processes.js'
+import { Run, type RunOptions } from '../harness/run.js'
 
 /** A handler that answers with its version and its pid. */
 export function version(name: string): string {

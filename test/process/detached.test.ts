@@ -1,6 +1,6 @@
 /** Connections that live on without a slot, in real kids: counted, asked, told to end; run with the other tests. */
 
-import { handler, type Served, withServer } from './harness.js'
+import { handler, type Served, withServer } from '../harness/served.js'
 
 const setup = { ...handler('detaches'), kids: 1 }
 

@@ -4,10 +4,10 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { type Test, test } from 'tap'
-import { Run } from '../cli/run.js'
-import { fixture } from './harness.js'
+import { within } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
+import { fixture } from '../harness/served.js'
 import { findPeer, without } from './peers.js'
-import { within } from './processes.js'
 
 const skip = without('unshare', 'nsenter', 'ip', 'python3') || whyNoNetwork()
 

@@ -1,10 +1,10 @@
 /** What a client that has gone is to a kid: handlers are told, nobody begins to serve it, and it is counted by itself. */
 
 import { once } from 'node:events'
+import type { Client } from '../clients/tcp.js'
 import { get } from '../features/http/serving.js'
-import type { Client } from './client.js'
-import { fixture, handler, type Served, withServer } from './harness.js'
-import { pass, within } from './processes.js'
+import { pass, within } from '../harness/processes.js'
+import { fixture, handler, type Served, withServer } from '../harness/served.js'
 
 /** The options of a server for an app under test/fixtures/apps. */
 function app(name: string) {

@@ -1,8 +1,8 @@
 /** Many clients that say something and go, each in one of the ways in which clients do; for tests of what is left of them. */
 
 import { connect, type Socket } from 'node:net'
-import type { Served } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import type { Served } from '../harness/served.js'
 
 /** In turns. Who resets at once does not hear an answer. */
 const ways = ['ends', 'ends first', 'resets', 'resets at once', 'stays'] as const

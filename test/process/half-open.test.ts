@@ -1,6 +1,12 @@
 /** Clients that end their side and wait for an answer: who gets one, by the option and by what the handler module exports. */
 
-import { fixture, handler, type ServerOptions, withNewServer, withServer } from './harness.js'
+import {
+  fixture,
+  handler,
+  type ServerOptions,
+  withNewServer,
+  withServer,
+} from '../harness/served.js'
 
 const heard = /^heard hello$/
 

@@ -1,8 +1,8 @@
 /** What a handler can do and fail to do, and what its clients and the server see of it. */
 
 import { createRequire } from 'node:module'
-import { fixture, handler, withNewServer, withServer } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import { fixture, handler, withNewServer, withServer } from '../harness/served.js'
 
 for (const [name, message] of Object.entries({ throws: 'I throw', rejects: 'I reject' })) {
   withServer(

@@ -1,8 +1,8 @@
 /** HTTP in real kids, where a server that listens by itself would do no other: what apps set, what clients offer, how requests come. */
 
 import { get } from '../features/http/serving.js'
-import { fixture, withServer } from './harness.js'
-import { pass } from './processes.js'
+import { pass } from '../harness/processes.js'
+import { fixture, withServer } from '../harness/served.js'
 
 /** The options of a server for an app under test/fixtures/apps. */
 function app(name: string) {

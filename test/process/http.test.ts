@@ -5,10 +5,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { count, get } from '../features/http/serving.js'
-import { fairNow } from './fair-time.js'
-import { fixture, type Served, withNewServer, withServer } from './harness.js'
+import { fairNow } from '../harness/fair-time.js'
+import { descriptorsOf, until, within } from '../harness/processes.js'
+import { fixture, type Served, withNewServer, withServer } from '../harness/served.js'
 import { accepting, peerDirectory, startPeer, without } from './peers.js'
-import { descriptorsOf, until, within } from './processes.js'
 
 /** The options of a server for an app under test/fixtures/apps. */
 function app(name: string) {

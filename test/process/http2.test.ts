@@ -3,8 +3,8 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2'
 import { text } from 'node:stream/consumers'
-import { fixture, withServer } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import { fixture, withServer } from '../harness/served.js'
 
 const options = { handler: fixture('apps/counts-requests.js'), protocol: 'http', kids: 1 } as const
 

@@ -3,10 +3,10 @@
 import { spawnSync } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { type Test, test } from 'tap'
-import { Run } from '../cli/run.js'
+import { isAlive, signal, until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
+import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { noOtherUser } from './another-user.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from './harness.js'
-import { isAlive, signal, until } from './processes.js'
 
 /** What the fixture `tells-what-it-has` tells. */
 interface Has {

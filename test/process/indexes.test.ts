@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import type { PreforkerOptions } from 'preforkd'
-import { fixture, foreign, handler, withServer } from './harness.js'
+import { fixture, foreign, handler, withServer } from '../harness/served.js'
 
 function variableOf(pid: number): string | undefined {
   const entries = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0')

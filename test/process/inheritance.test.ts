@@ -2,10 +2,10 @@
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
+import { descriptorsOf, descriptorsOfKid, lookAt, until } from '../harness/processes.js'
+import { fixture, handler, withServer } from '../harness/served.js'
 import { noOtherUser } from './another-user.js'
 import { end, environmentOf, ofProtocol, start, theirs } from './bare-start.js'
-import { fixture, handler, withServer } from './harness.js'
-import { descriptorsOf, descriptorsOfKid, lookAt, until } from './processes.js'
 
 /** What a parent may have in its environment that says nothing to its kids, or the wrong thing. */
 const parents = {

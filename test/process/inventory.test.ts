@@ -2,8 +2,8 @@
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { test } from 'tap'
+import { descriptorsOf, descriptorsOfKid, until } from '../harness/processes.js'
 import { end, environmentOf, ofProtocol, start, theirs } from './bare-start.js'
-import { descriptorsOf, descriptorsOfKid, until } from './processes.js'
 
 const notHere =
   (process.platform !== 'linux' && 'needs /proc') || (process.geteuid?.() !== 0 && 'needs root')

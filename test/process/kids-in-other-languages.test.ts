@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import { conform, type Result, titles } from '../../src/tools/conform/run.js'
-import { Served } from './harness.js'
+import { within } from '../harness/processes.js'
+import { Served } from '../harness/served.js'
 import { without } from './peers.js'
-import { within } from './processes.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const textOf = (path: string) => readFileSync(join(root, path), 'utf8')

@@ -3,8 +3,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { fixture, handler, withServer } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import { fixture, handler, withServer } from '../harness/served.js'
 
 withServer(
   'a client that connects while the server stops is answered or refused',

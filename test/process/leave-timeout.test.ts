@@ -3,8 +3,8 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import type { SocketAddress } from 'preforkd'
-import { fixture, type Served, withServer } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import { fixture, type Served, withServer } from '../harness/served.js'
 
 /** Asks for a stream. Settles when it has begun. */
 async function stream(served: Served, milliseconds: number): Promise<IncomingMessage> {

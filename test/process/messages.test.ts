@@ -1,8 +1,8 @@
 /** Messages between a program and its kids, in real kids: both ways, to all, and from kids that misbehave. */
 
 import type { KidMessage } from 'preforkd'
-import { foreign, handler, type Served, withServer } from './harness.js'
-import { until } from './processes.js'
+import { until } from '../harness/processes.js'
+import { foreign, handler, type Served, withServer } from '../harness/served.js'
 
 const setup = { ...handler('talks'), kids: 2, messages: 'on' } as const
 

@@ -1,8 +1,8 @@
 /** More connections than slots: waiting in the kernel's queue, being turned away at once, or after a while. */
 
-import type { Client } from './client.js'
-import { handler, type Served, withServer } from './harness.js'
-import { pass } from './processes.js'
+import type { Client } from '../clients/tcp.js'
+import { pass } from '../harness/processes.js'
+import { handler, type Served, withServer } from '../harness/served.js'
 
 const shed = /^shed \d+ connections, because every slot was taken$/
 const overload = [

@@ -1,6 +1,7 @@
 /** What apps and modules do at their own end: it runs in each kid that drains, after its connections and before teardown. */
 
 import { get } from '../features/http/serving.js'
+import { within } from '../harness/processes.js'
 import {
   fixture,
   handler,
@@ -8,8 +9,7 @@ import {
   type ServerOptions,
   withNewServer,
   withServer,
-} from './harness.js'
-import { within } from './processes.js'
+} from '../harness/served.js'
 
 /** The options of a server for an app under test/fixtures/apps. */
 function app(name: string) {

@@ -7,8 +7,8 @@ import { connect as connectHttp2 } from 'node:http2'
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { PreforkerOptions, SocketAddress } from 'preforkd'
-import { fixture, withServer } from './harness.js'
-import { until, within } from './processes.js'
+import { until, within } from '../harness/processes.js'
+import { fixture, withServer } from '../harness/served.js'
 
 const app = fixture('apps/with-settings.js')
 /** How much two times of the same length may differ, in milliseconds. On a busy machine they do not each time. */

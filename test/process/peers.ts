@@ -7,7 +7,7 @@ import { connect, type NetConnectOpts } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
-import { until, within } from './processes.js'
+import { until, within } from '../harness/processes.js'
 
 /** Where Debian puts daemons; not every user's PATH has it. */
 const places = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/sbin']

@@ -2,8 +2,8 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fixture, type Served, type ServerOptions, withServer } from './harness.js'
-import { until } from './processes.js'
+import { until } from '../harness/processes.js'
+import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
 
 const app = {
   ...{ handler: fixture('handlers/preloaded.js'), protocol: 'http', kids: 1 },

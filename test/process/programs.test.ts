@@ -5,10 +5,10 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { test } from 'tap'
-import type { Client } from './client.js'
-import { fixture, type Served, socketPath, withServer } from './harness.js'
+import type { Client } from '../clients/tcp.js'
+import { descriptorsOf, isAlive, lookAt, offspring, signal, until } from '../harness/processes.js'
+import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
 import { peerDirectory, without } from './peers.js'
-import { descriptorsOf, isAlive, lookAt, offspring, signal, until } from './processes.js'
 
 /** A client may come before the parent knows that the one before it is done, on a busy machine. */
 const early = /^overload begins/

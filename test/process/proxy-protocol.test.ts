@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { closeListener, type Listener } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/new-listener.js'
-import { handler, type Served, withServer } from './harness.js'
+import { within } from '../harness/processes.js'
+import { handler, type Served, withServer } from '../harness/served.js'
 import { peerDirectory, startPeer, without } from './peers.js'
-import { within } from './processes.js'
 
 const noHaproxy = without('haproxy')
 

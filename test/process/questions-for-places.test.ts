@@ -1,8 +1,8 @@
 /** What a kid may write on the pipe on which it asks for listeners, where programs open these: it harms nobody but that kid. */
 
 import { existsSync } from 'node:fs'
-import { fixture, type Served, socketPath, withServer } from './harness.js'
-import { signal } from './processes.js'
+import { signal } from '../harness/processes.js'
+import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
 
 const options = {
   app: fixture('listening/asks-its-parent.cjs'),

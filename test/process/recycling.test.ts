@@ -1,6 +1,6 @@
 /** Kids that have served their time, and reloads, seen from a program that embeds the server; run with the other tests. */
 
-import { handler, type Served, withServer } from './harness.js'
+import { handler, type Served, withServer } from '../harness/served.js'
 
 /** While a successor is on its way on a busy machine, connections may wait. */
 const mayLog = [/^overload/]

@@ -2,12 +2,12 @@
 
 import { test } from 'tap'
 import { limitDescriptors } from '../faults/shortage.js'
+import { complaints } from '../harness/complaints.js'
+import { until } from '../harness/processes.js'
+import { fixture } from '../harness/served.js'
 import { noOtherUser } from './another-user.js'
-import { complaints } from './complaints.js'
 import { Deploy, Signalled } from './deploy.js'
-import { fixture } from './harness.js'
 import { without } from './peers.js'
-import { until } from './processes.js'
 
 test('an upgrade for which descriptors are short fails, and the old parent goes on', {
   skip: without('prlimit'),

@@ -2,7 +2,7 @@
 
 import { ask, askUntil } from '../features/admin/asking.js'
 import { request } from '../features/scgi/requests.js'
-import { fixture, handler, type Served, socketPath, withServer } from './harness.js'
+import { fixture, handler, type Served, socketPath, withServer } from '../harness/served.js'
 
 const app = { handler: fixture('apps/does-as-told.js'), protocol: 'http' } as const
 

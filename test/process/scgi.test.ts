@@ -7,9 +7,9 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { badRequests, request } from '../features/scgi/requests.js'
-import { handler, type Served, withServer } from './harness.js'
+import { until, within } from '../harness/processes.js'
+import { handler, type Served, withServer } from '../harness/served.js'
 import { accepting, peerDirectory, startPeer, without } from './peers.js'
-import { until, within } from './processes.js'
 
 const options = { ...handler('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
 

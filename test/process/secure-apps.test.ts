@@ -6,8 +6,8 @@ import { Agent, get } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import type { SocketAddress } from 'preforkd'
-import { fixture, type Served, socketPath, withServer } from './harness.js'
-import { within } from './processes.js'
+import { within } from '../harness/processes.js'
+import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
 
 const options = {
   app: fixture('listening/secure.js'),

@@ -3,11 +3,11 @@
 import { test } from 'tap'
 import { get } from '../features/http/serving.js'
 import { request } from '../features/scgi/requests.js'
-import { fairNow } from './fair-time.js'
+import { fairNow } from '../harness/fair-time.js'
+import { within } from '../harness/processes.js'
+import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { type Invitation, receive } from './guests.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from './harness.js'
 import { isInstalled } from './peers.js'
-import { within } from './processes.js'
 
 /** In milliseconds, after the last client was served, and for a graceful stop when all have gone; a busy machine needs four times as long as an idle one. */
 const soon = 4_000

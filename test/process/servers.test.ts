@@ -4,9 +4,9 @@ import { writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { fixture, type ServerOptions, withNewServer, withServer } from './harness.js'
+import { isAlive, until } from '../harness/processes.js'
+import { fixture, type ServerOptions, withNewServer, withServer } from '../harness/served.js'
 import { peerDirectory, without } from './peers.js'
-import { isAlive, until } from './processes.js'
 
 const takesFd = fixture('servers/takes-fd.js')
 

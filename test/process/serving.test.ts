@@ -1,7 +1,7 @@
 /** What a healthy server does with connections: one order each, spread, slots, choice of kids, several listeners. */
 
-import type { Client } from './client.js'
-import { handler, type Served, socketPath, withServer } from './harness.js'
+import type { Client } from '../clients/tcp.js'
+import { handler, type Served, socketPath, withServer } from '../harness/served.js'
 
 /** So many clients at once, each answered and held. */
 async function holding(served: Served, count: number): Promise<Client[]> {

@@ -1,6 +1,6 @@
 /** Clients of a program that are silent for long, as those of a message broker: they take no slots from others. */
 
-import { fixture, withServer } from './harness.js'
+import { fixture, withServer } from '../harness/served.js'
 
 const program = { app: fixture('listening/long.js'), listen: ['127.0.0.1:0', 'http=127.0.0.1:0'] }
 

@@ -13,8 +13,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import type { Test } from 'tap'
-import { fixture, handler, type Served, withNewServer, withServer } from './harness.js'
-import { until } from './processes.js'
+import { until } from '../harness/processes.js'
+import { fixture, handler, type Served, withNewServer, withServer } from '../harness/served.js'
 
 const file = fixture('listening/hangs.js')
 const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const

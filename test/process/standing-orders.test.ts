@@ -1,6 +1,6 @@
 /** Busy kids get their next orders ahead of time: on real sockets, with each kind of kid, and when things go wrong meanwhile. */
 
-import { handler, type Served, type ServerOptions, withServer } from './harness.js'
+import { handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
 
 const one = { kids: 1, logLevel: 'debug' } as const
 

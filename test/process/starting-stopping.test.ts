@@ -5,8 +5,8 @@ import { Worker } from 'node:worker_threads'
 import { createPreforker, ListenError, UsageError } from 'preforkd'
 import { test } from 'tap'
 import { statOf } from '../../src/system/processes/stat.js'
-import { handler, withNewServer, withServer } from './harness.js'
-import { isAlive, until, within } from './processes.js'
+import { isAlive, until, within } from '../harness/processes.js'
+import { handler, withNewServer, withServer } from '../harness/served.js'
 
 withNewServer(
   'a server starts only once',

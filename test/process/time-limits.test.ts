@@ -1,7 +1,7 @@
 /** Time limits on connections, and a parent that is itself held up: nobody is blamed for what was not theirs. */
 
-import { fixture, handler, withServer } from './harness.js'
-import { hold, signal, within } from './processes.js'
+import { hold, signal, within } from '../harness/processes.js'
+import { fixture, handler, withServer } from '../harness/served.js'
 
 withServer(
   'with one slot a connection that exceeds connectionTimeout ends with its kid, named by its label',

@@ -9,11 +9,11 @@ import { connect as connectPlain } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { type Test, test } from 'tap'
+import { descriptorsOf, until, within } from '../harness/processes.js'
+import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { noOtherUser } from './another-user.js'
 import { makeCertificate, type Pair, type Wanted } from './certificates.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from './harness.js'
 import { peerDirectory, without } from './peers.js'
-import { descriptorsOf, until, within } from './processes.js'
 
 const app = { handler: fixture('apps/tells-of-tls.js'), protocol: 'http', slots: 1 } as const
 const http = { ...app, kids: 1 } as const

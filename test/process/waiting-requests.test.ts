@@ -1,8 +1,8 @@
 /** Requests that wait in their kid for its slot: nobody waits behind a busy kid for long while another is idle. */
 
+import type { Client } from '../clients/tcp.js'
 import { get } from '../features/http/serving.js'
-import type { Client } from './client.js'
-import { fixture, type Served, withServer } from './harness.js'
+import { fixture, type Served, withServer } from '../harness/served.js'
 
 const app = {
   handler: fixture('apps/takes-its-time.js'),

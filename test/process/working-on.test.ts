@@ -3,9 +3,9 @@
 import { connect, constants } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { get, post } from '../features/http/serving.js'
-import { fairNow } from './fair-time.js'
-import { fixture, withServer } from './harness.js'
-import { within } from './processes.js'
+import { fairNow } from '../harness/fair-time.js'
+import { within } from '../harness/processes.js'
+import { fixture, withServer } from '../harness/served.js'
 
 const app = { handler: fixture('apps/works-on.js'), protocol: 'http', kids: 1 } as const
 

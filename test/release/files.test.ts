@@ -5,9 +5,9 @@ import { get } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
-import { Run } from '../cli/run.js'
+import { until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { Deploy, Signalled, version } from '../process/deploy.js'
-import { until } from '../process/processes.js'
 import { commandOf, install, release, today } from './releases.js'
 
 /** Kills each kid, and waits until others have taken their places. */

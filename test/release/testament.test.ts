@@ -8,9 +8,9 @@ import { test } from 'tap'
 import { close, openPipe } from '../../src/system/descriptors.js'
 import { closeListener, type Listener } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/new-listener.js'
-import { Run } from '../cli/run.js'
-import { Client } from '../process/client.js'
-import { within } from '../process/processes.js'
+import { Client } from '../clients/tcp.js'
+import { within } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 
 const saysListener = `export default (socket, kid) => {
   socket.on('error', () => {})

@@ -2,9 +2,9 @@
 
 import { renameSync, symlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
-import { Run } from '../cli/run.js'
+import { isAlive, until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { isAlive, until } from '../process/processes.js'
 import { commandOf, install, release, today } from './releases.js'
 
 /** How often a server goes there and back: `ROUNDS=5` for figures. */

@@ -26,7 +26,7 @@ import {
 import { errnoName, negated, orThrow } from '../../src/system/errno.js'
 import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
-import { until } from '../process/processes.js'
+import { until } from '../harness/processes.js'
 import { flagsOf, openDescriptors, shortDirectory } from './observe.js'
 
 const before = openDescriptors()

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Test } from 'tap'
-import { fairNow } from '../process/fair-time.js'
-import { patience, within } from '../process/processes.js'
+import { fairNow } from '../harness/fair-time.js'
+import { patience, within } from '../harness/processes.js'
 
 /** The open descriptors of this process and what they are, without the one that reads the directory. */
 export function openDescriptors(): string[] {

@@ -2,8 +2,8 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { now } from '../clients/http.js'
-import { fairNow } from '../process/fair-time.js'
-import { lookAt } from '../process/processes.js'
+import { fairNow } from '../harness/fair-time.js'
+import { lookAt } from '../harness/processes.js'
 
 /** How often, in milliseconds, to look at most. */
 const beat = 40

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import { WebSocket } from 'ws'
 import { type Answer, Connection, now, type Place } from '../clients/http.js'
 import type { Ledger } from '../clients/ledger.js'
-import { connectTo } from '../process/client.js'
+import { connectTo } from '../clients/tcp.js'
 import type { Pool } from './pools.js'
 import { anyWish, bodyOf, pathOf, rightSum, type Visit, type Visited, type Wish } from './visits.js'
 

@@ -1,7 +1,7 @@
 /** Group D: accept fails in kids. */
 
 import assert from 'node:assert/strict'
-import { pass } from '../../process/processes.js'
+import { pass } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { sameKids } from '../reasons.js'
 import type { Row } from '../row.js'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { pass, signal, until } from '../../process/processes.js'
+import { pass, signal, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { neverStarts, ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
-import { isAlive, signal, until } from '../../process/processes.js'
+import { isAlive, signal, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { limitGroup } from '../control-group.js'
 import { hostile, played } from '../kids.js'

@@ -1,7 +1,7 @@
 /** Group A: kids that hide from their parent whether they live. */
 
 import assert from 'node:assert/strict'
-import { isAlive, lookAt, signal, until } from '../../process/processes.js'
+import { isAlive, lookAt, signal, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { foreign } from '../kids.js'
 import { foreignKids } from '../reasons.js'

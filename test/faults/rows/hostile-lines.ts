@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
-import { signal } from '../../process/processes.js'
+import { signal } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { foreign, hex, hostile, played } from '../kids.js'
 import { foreignKids, sameKids } from '../reasons.js'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { descriptorsOf, offspring, pass, until } from '../../process/processes.js'
+import { descriptorsOf, offspring, pass, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { chaos } from '../chaos.js'
 import { type Death, type Failure, unexplained } from '../explain.js'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { heirOf, isAlive, pass, signal, until } from '../../harness/processes.js'
 import { pidIn } from '../../process/deploy.js'
-import { heirOf, isAlive, pass, signal, until } from '../../process/processes.js'
 import type { Bed } from '../bed.js'
 import { load } from '../load.js'
 import { changes } from '../meanwhile.js'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { signals as known } from '../../../src/features/service/meaning.js'
-import { isAlive, pass, signal, until } from '../../process/processes.js'
+import { isAlive, pass, signal, until } from '../../harness/processes.js'
 import type { Asked } from '../asked.js'
 import type { Bed } from '../bed.js'
 import { load } from '../load.js'

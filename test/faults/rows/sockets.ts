@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { createServer } from 'node:net'
-import { isAlive, pass, signal, until } from '../../process/processes.js'
+import { isAlive, pass, signal, until } from '../../harness/processes.js'
 import { changes } from '../meanwhile.js'
 import { neverStarts, ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'

@@ -1,7 +1,7 @@
 /** Group A: what happens to a kid while it has a standing order, and to the connection that waits for it. */
 
 import assert from 'node:assert/strict'
-import { signal } from '../../process/processes.js'
+import { signal } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { ownChanges, sameKids } from '../reasons.js'
 import type { BuiltRow, Row } from '../row.js'

@@ -5,7 +5,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { setPriority } from 'node:os'
-import { isAlive, pass, signal } from '../../process/processes.js'
+import { isAlive, pass, signal } from '../../harness/processes.js'
 import { sameKids } from '../reasons.js'
 import type { BuiltRow, Row } from '../row.js'
 

@@ -1,7 +1,7 @@
 /** Group D: system calls fail, or take long, that are not about one connection. */
 
 import assert from 'node:assert/strict'
-import { pass, signal, until } from '../../process/processes.js'
+import { pass, signal, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { limitGroup } from '../control-group.js'
 import { load } from '../load.js'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { readdirSync, writeFileSync } from 'node:fs'
-import { pass, signal } from '../../process/processes.js'
+import { pass, signal } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { load } from '../load.js'
 import { sameKids } from '../reasons.js'

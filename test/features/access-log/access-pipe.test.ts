@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { AccessPipe } from '../../../src/features/access-log/kid/access-pipe.js'
 import { linesOfKid, readLines } from '../../../src/parent/kids/line-pipe.js'
 import { close, openPipe, read, setNonBlocking, write } from '../../../src/system/descriptors.js'
-import { until } from '../../process/processes.js'
+import { until } from '../../harness/processes.js'
 
 test('what no kid of ours writes is escaped and cut', async (t) => {
   const heard: string[] = []

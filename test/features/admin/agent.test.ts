@@ -5,9 +5,9 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
-import { handler, type Served, withServer } from '../../process/harness.js'
+import { signal, until } from '../../harness/processes.js'
+import { handler, type Served, withServer } from '../../harness/served.js'
 import { peerDirectory, startPeer, without } from '../../process/peers.js'
-import { signal, until } from '../../process/processes.js'
 
 /** Where the addresses of a server lead, as its log says. */
 async function portOf(served: Served, what: string): Promise<number> {

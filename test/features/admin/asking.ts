@@ -2,7 +2,7 @@
 
 import { type IncomingMessage, request } from 'node:http'
 import type { SocketAddress } from 'preforkd'
-import { within } from '../../process/processes.js'
+import { within } from '../../harness/processes.js'
 
 /** A whole answer. */
 export interface Answered {

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { handler, socketPath, withServer } from '../../process/harness.js'
+import { handler, socketPath, withServer } from '../../harness/served.js'
 import { without } from '../../process/peers.js'
 import { ask } from './asking.js'
 

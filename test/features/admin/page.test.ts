@@ -2,9 +2,9 @@
 
 import { execFileSync } from 'node:child_process'
 import { type Test, test } from 'tap'
-import { handler, type ServerOptions, withServer } from '../../process/harness.js'
+import { signal } from '../../harness/processes.js'
+import { handler, type ServerOptions, withServer } from '../../harness/served.js'
 import { without } from '../../process/peers.js'
-import { signal } from '../../process/processes.js'
 import { ask } from './asking.js'
 import { servePage } from './made/server.js'
 

@@ -18,7 +18,7 @@ import {
 import { errnoName } from '../../../src/system/errno.js'
 import { closeListener, type Listener, waiting } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/new-listener.js'
-import { until } from '../../process/processes.js'
+import { until } from '../../harness/processes.js'
 import { shortDirectory } from '../../system/observe.js'
 
 const anyPort = { kind: 'tcp', name: 'web', host: '127.0.0.1', port: 0 } as const

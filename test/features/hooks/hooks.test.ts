@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
 import { attachHooks } from '../../../src/features/hooks/hooks.js'
-import { until } from '../../process/processes.js'
+import { until } from '../../harness/processes.js'
 
 test('each hook is called at its event, with what the event tells', async (t) => {
   const emitter = new EventEmitter()

@@ -8,8 +8,8 @@ import t from 'tap'
 import { kidOf } from '../../../src/features/http/index.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
 import { http, prepareHttp } from '../../../src/features/http/server/http-service.js'
-import { fixture } from '../../process/harness.js'
-import { until, within } from '../../process/processes.js'
+import { until, within } from '../../harness/processes.js'
+import { fixture } from '../../harness/served.js'
 import { get, Serving, serve } from './serving.js'
 
 const path = fixture('apps/none.js')

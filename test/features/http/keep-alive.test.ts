@@ -7,7 +7,7 @@ import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { accessLogOf } from '../../../src/features/access-log/kid/access-log.js'
 import { logRequests } from '../../../src/features/access-log/kid/http.js'
-import { pass, until } from '../../process/processes.js'
+import { pass, until } from '../../harness/processes.js'
 import { count, get, post, serve } from './serving.js'
 
 /** Answers at once, but on /late when told to, and on /stubborn insists on keep-alive. */

@@ -7,7 +7,7 @@ import t from 'tap'
 import { beatOf, httpLimits } from '../../../src/features/http/limits/limits.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import { leastRate, requestLimits } from '../../../src/options/request-limits.js'
-import { pass, until, within } from '../../process/processes.js'
+import { pass, until, within } from '../../harness/processes.js'
 import { get, post, serve } from './serving.js'
 
 /** Answers when the whole request has come. */

@@ -9,10 +9,10 @@ import type { Book, Event } from '../../../src/kid/kernel/book/records.js'
 import type { Slot, Work } from '../../../src/kid/kernel/contract.js'
 import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
 import { slotOfKid } from '../../../src/kid/kernel/handler/shared-names.js'
+import { Client, type Outcome } from '../../clients/tcp.js'
+import { until } from '../../harness/processes.js'
 import { type Accepting, startAccepting } from '../../kid/handler/accepting.js'
 import { newConnection } from '../../kid/kernel/book/shelf.js'
-import { Client, type Outcome } from '../../process/client.js'
-import { until } from '../../process/processes.js'
 
 /** What a test asks of the kid. */
 export interface ServingOptions {

@@ -8,7 +8,7 @@ import { kidOf } from '../../../src/features/http/index.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
 import { prepareHttp } from '../../../src/features/http/server/http-service.js'
 import type { Kid } from '../../../src/kid/kernel/handler/handler.js'
-import { pass } from '../../process/processes.js'
+import { pass } from '../../harness/processes.js'
 import { get, Serving, serve } from './serving.js'
 
 const asks = get(

@@ -26,7 +26,7 @@ import { UsageError } from '../../../src/errors.js'
 import { openLog } from '../../../src/features/logs/in-parent.js'
 import { LogFile, openLogFile } from '../../../src/features/logs/log-file.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
-import { until } from '../../process/processes.js'
+import { until } from '../../harness/processes.js'
 
 const isRoot = process.getuid?.() === 0
 

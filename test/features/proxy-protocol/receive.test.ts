@@ -7,8 +7,8 @@ import type { Test } from 'tap'
 import t from 'tap'
 import { receiveProxyHeader } from '../../../src/features/proxy-protocol/receive.js'
 import { parseTrusted } from '../../../src/features/proxy-protocol/trusted-networks.js'
-import { socketPath } from '../../process/harness.js'
-import { until, within } from '../../process/processes.js'
+import { until, within } from '../../harness/processes.js'
+import { socketPath } from '../../harness/served.js'
 import { fourBytes, version2, withChecksum } from './headers.js'
 
 const line = Buffer.from('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n')

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { type CgiLike, type CgiResponse, produceCgiLike, scgi } from 'preforkd/scgi'
 import t, { type Test } from 'tap'
 import { formatCgiHeader } from '../../../src/features/scgi/cgi-response.js'
-import { within } from '../../process/processes.js'
+import { within } from '../../harness/processes.js'
 import { request } from './requests.js'
 import { Serving } from './serving.js'
 

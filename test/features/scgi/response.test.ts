@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import t from 'tap'
 import { Response } from '../../../src/features/scgi/response.js'
-import { within } from '../../process/processes.js'
+import { within } from '../../harness/processes.js'
 
 const never = Number.POSITIVE_INFINITY
 

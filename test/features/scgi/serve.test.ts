@@ -6,7 +6,7 @@ import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { listParameters, type Produce, scgi } from 'preforkd/scgi'
 import t from 'tap'
-import { pass, until, within } from '../../process/processes.js'
+import { pass, until, within } from '../../harness/processes.js'
 import { badRequests, joined, netstring, request } from './requests.js'
 import { Serving } from './serving.js'
 

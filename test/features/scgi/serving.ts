@@ -8,8 +8,8 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import type { Test } from 'tap'
 import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
+import { until, within } from '../../harness/processes.js'
 import { startAccepting } from '../../kid/handler/accepting.js'
-import { until, within } from '../../process/processes.js'
 
 export interface Answer {
   readonly text: string

@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
 import { reapOrphans } from '../../../src/features/service/orphans.js'
-import { fixture } from '../../process/harness.js'
+import { until, zombies } from '../../harness/processes.js'
+import { fixture } from '../../harness/served.js'
 import { without } from '../../process/peers.js'
-import { until, zombies } from '../../process/processes.js'
 
 test('processes that were left here are reaped when nobody else waits', {
   skip: process.platform !== 'linux' ? 'only Linux has such' : without('python3'),

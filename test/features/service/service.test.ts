@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs'
 import { pino } from 'pino'
 import { createService, type Service } from 'preforkd/service'
 import { type Test, test } from 'tap'
-import { fixture, Run } from '../../cli/run.js'
+import { isAlive, until } from '../../harness/processes.js'
+import { fixture, Run } from '../../harness/run.js'
+import { handler, socketPath } from '../../harness/served.js'
 import { Deploy, pidIn, version } from '../../process/deploy.js'
-import { handler, socketPath } from '../../process/harness.js'
-import { isAlive, until } from '../../process/processes.js'
 import { serviceManager } from './service-manager.js'
 
 /** A service in this process; `wrong` makes its configuration one that cannot be. */

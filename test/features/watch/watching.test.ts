@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { isRemote, poll } from '../../../src/features/watch/polling.js'
 import { Watching, type WatchWishes } from '../../../src/features/watch/watching.js'
-import { until } from '../../process/processes.js'
+import { until } from '../../harness/processes.js'
 
 function watching(t: Test, wishes: Partial<WatchWishes> = {}) {
   const cwd = t.testdir({

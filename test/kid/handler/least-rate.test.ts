@@ -17,8 +17,8 @@ import { serveScgi } from '../../../src/features/scgi/handler.js'
 import { scgiLimits } from '../../../src/features/scgi/limits.js'
 import type { Handler } from '../../../src/kid/kernel/handler/handler.js'
 import { post, Serving } from '../../features/http/serving.js'
-import { fixture } from '../../process/harness.js'
-import { within } from '../../process/processes.js'
+import { within } from '../../harness/processes.js'
+import { fixture } from '../../harness/served.js'
 
 const requestTimeout = 400
 const rate = 500

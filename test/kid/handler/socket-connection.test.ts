@@ -14,7 +14,7 @@ import type {
   SocketConnection,
 } from '../../../src/features/handlers/sockets/socket-connection.js'
 import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
-import { until, within } from '../../process/processes.js'
+import { until, within } from '../../harness/processes.js'
 import { shortDirectory } from '../../system/observe.js'
 import { startAccepting } from './accepting.js'
 

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { Tally } from '../../../src/parent/kids/tally.js'
-import { until } from '../../process/processes.js'
+import { until } from '../../harness/processes.js'
 
 t.test('a thousand events are one line, a second after the first', async (t) => {
   const told: number[] = []

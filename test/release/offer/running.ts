@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
-import { Run } from '../../cli/run.js'
+import { Run } from '../../harness/run.js'
 import { Deploy } from '../../process/deploy.js'
 import { commandOf } from '../releases.js'
 

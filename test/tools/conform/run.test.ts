@@ -3,8 +3,8 @@
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { conform, titles } from '../../../src/tools/conform/run.js'
-import { fixture } from '../../process/harness.js'
-import { descriptorsOf, offspring, until, zombies } from '../../process/processes.js'
+import { descriptorsOf, offspring, until, zombies } from '../../harness/processes.js'
+import { fixture } from '../../harness/served.js'
 
 /** A busy machine is no fault of a kid's. */
 const patient = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }

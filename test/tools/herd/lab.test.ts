@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { kidsOf } from '../../../src/tools/herd/lab/processes.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
-import { Run, refused } from '../../cli/run.js'
-import { isAlive, patience, until } from '../../process/processes.js'
+import { isAlive, patience, until } from '../../harness/processes.js'
+import { Run, refused } from '../../harness/run.js'
 
 /** A busy machine is no fault of the lab's. */
 const limit = 120_000

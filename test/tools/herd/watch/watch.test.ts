@@ -11,7 +11,7 @@ import type { Cost } from '../../../../src/tools/herd/counters.js'
 import { linesOf, ratesOf, unseen } from '../../../../src/tools/herd/watch/rates.js'
 import { type Sample, startOf, takeSample } from '../../../../src/tools/herd/watch/sample.js'
 import { watch } from '../../../../src/tools/herd/watch/watch.js'
-import { isAlive, offspring, signal as stop, until, within } from '../../../process/processes.js'
+import { isAlive, offspring, signal as stop, until, within } from '../../../harness/processes.js'
 
 /** A parent with a listener and two kids, which it wakes 50 times a second; they end when it does. */
 const server = `

@@ -13,7 +13,7 @@ import {
   type PreforkerOptions,
 } from 'preforkd'
 import { type Test, test } from 'tap'
-import { Client, type ClientOptions, type Outcome } from './client.js'
+import { Client, type ClientOptions, type Outcome } from '../clients/tcp.js'
 import { complaints } from './complaints.js'
 import { whyNotHere } from './posix-only.js'
 import { descriptorsOf, isAlive, until, within, zombies } from './processes.js'

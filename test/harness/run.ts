@@ -8,15 +8,8 @@ import { PreforkdError } from 'preforkd'
 import type { Test } from 'tap'
 import { runCommand } from '../../src/cli/run-command.js'
 import type { SocketAddress } from '../../src/options/listen-address.js'
-import { Client, type ClientOptions } from '../process/client.js'
-import {
-  isAlive,
-  offspring,
-  patience,
-  until,
-  withEnvironment,
-  within,
-} from '../process/processes.js'
+import { Client, type ClientOptions } from '../clients/tcp.js'
+import { isAlive, offspring, patience, until, withEnvironment, within } from './processes.js'
 
 const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 

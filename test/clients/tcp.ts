@@ -3,8 +3,8 @@
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { connect as connectSecurely } from 'node:tls'
 import type { SocketAddress } from 'preforkd'
-import { afterFairTime } from './fair-time.js'
-import { patience } from './processes.js'
+import { afterFairTime } from '../harness/fair-time.js'
+import { patience } from '../harness/processes.js'
 
 /** Where a server listens. `secure`: clients speak TLS there. */
 export type Place = SocketAddress & { readonly secure?: boolean }
