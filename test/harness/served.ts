@@ -4,7 +4,6 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { pino } from 'pino'
 import {
   createPreforker,
@@ -14,18 +13,13 @@ import {
 } from 'preforkd'
 import { type Test, test } from 'tap'
 import { Client, type ClientOptions, type Outcome } from '../clients/tcp.js'
+import { isAtRest, unreaped, wrongWithLastStatus } from './at-the-end.js'
 import { complaints } from './complaints.js'
 import { whyNotHere } from './posix-only.js'
-import { descriptorsOf, isAlive, until, within, zombies } from './processes.js'
+import { descriptorsOf, isAlive, until, within } from './processes.js'
+import { fixture, type LogLine } from './started.js'
 
-/** A line of the server's log. */
-export interface LogLine {
-  readonly level: number
-  readonly msg: string
-  readonly time: number
-  readonly kid?: number
-  readonly [key: string]: unknown
-}
+export { fixture, type LogLine }
 
 /** What a test says about the server beside its options. */
 export interface Expectations {
@@ -58,11 +52,6 @@ const names = [
   'lost',
   'stop',
 ] as const satisfies readonly (keyof PreforkerEvents)[]
-
-/** The path of a file under test/fixtures. */
-export function fixture(path: string): string {
-  return fileURLToPath(new URL(`../fixtures/${path}`, import.meta.url))
-}
 
 /** The options of a server whose kids are a foreign program: `name` is a file under test/fixtures/kids. */
 export function foreign(name: string, env: Record<string, string> = {}): PreforkerOptions {
@@ -206,21 +195,12 @@ export class Served {
       'the server to stop',
     )
     process.off('warning', this.#onWarning)
-    const { phase, kids, counters, states, listeners } = this.server.status()
+    const status = this.server.status()
+    const { phase, counters, listeners } = status
     t.ok(['stopped', 'new'].includes(phase), `the server has stopped: ${phase}`)
-    t.strictSame(kids, [], 'the scoreboard is empty')
-    t.ok(
-      Object.values(states).every((count) => count === 0),
-      'kids of every state are gone',
-    )
+    t.strictSame(wrongWithLastStatus(status), [], 'everything adds up')
     t.strictSame([...this.pids.values()].filter(isAlive), [], 'no kid is left')
-    // Node.js reaps what tests before have started a moment after it ends.
-    await until(() => zombies().length === 0, 'zombies to be reaped').catch(() => {})
-    t.strictSame(zombies(), [], 'no zombie is left')
-    const { accepted, done, cut, skipped, held, lost } = counters
-    t.equal(accepted, done + cut + skipped + held + lost, 'counters add up')
-    t.equal(counters.held, 0, 'nothing is held')
-    t.equal(counters.deaths, counters.spawns, 'every kid that was spawned was reaped')
+    t.strictSame(await unreaped(process.pid), [], 'no zombie is left')
     t.equal(this.seen('order').length, counters.orders, 'every order given was told, once')
     // The descriptors of clients and of last words are closed a moment after they end.
     const extra = () => descriptorsOf().length - this.#descriptors.length
@@ -235,12 +215,13 @@ export class Served {
     t.strictSame(this.#warnings, [], 'Node.js has warned of nothing')
   }
 
-  /** Settles when kids have said all that they have to say; a client sees the end of its connection before the parent does. */
+  /** Settles when kids have said all that they have to say. */
   #atRest(): Promise<void> {
     return this.until(() => {
-      const { phase, counters, states, kids } = this.server.status()
-      const booked = kids.filter((kid) => kid.booked).length
-      return phase !== 'running' || counters.held + states.ordered + states.late + booked === 0
+      const status = this.server.status()
+      return (
+        status.phase !== 'running' || (isAtRest(status) && !status.kids.some((kid) => kid.booked))
+      )
     }, 'nothing to be held or ordered')
   }
 
