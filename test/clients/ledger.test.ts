@@ -29,5 +29,8 @@ test('losses need a reason', async (t) => {
     unexplained: { closed: 1 },
   })
   t.strictSame(ledger.waits, [5])
+  const { sums } = ledger
+  ledger.forgetAnswered()
+  t.strictSame([ledger.entries.length, ledger.sums], [5, sums], 'what is forgotten still counts')
   t.strictSame(twice([1, 2, 1, 3, 1]), [1])
 })

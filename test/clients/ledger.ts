@@ -55,12 +55,25 @@ export interface Sums {
 }
 
 export class Ledger<Told> {
-  readonly entries: Entry<Told>[] = []
+  entries: Entry<Told>[] = []
+  #forgotten = 0
 
   send(told: Told, sentAt = now()): Entry<Told> {
     const entry = new Entry(told, sentAt)
     this.entries.push(entry)
     return entry
+  }
+
+  /** How many were sent so far. */
+  get sent(): number {
+    return this.entries.length + this.#forgotten
+  }
+
+  /** Keeps of those that were answered only how many they are: a long run has millions. */
+  forgetAnswered(): void {
+    const { sent } = this
+    this.entries = this.entries.filter(({ became }) => became !== 'answered')
+    this.#forgotten = sent - this.entries.length
   }
 
   /** Losses that have no reason yet. */
@@ -82,8 +95,8 @@ export class Ledger<Told> {
     const ended = (end: End | undefined) => this.entries.filter(({ became }) => became === end)
     const lost = ended('lost')
     return {
-      sent: this.entries.length,
-      answered: ended('answered').length,
+      sent: this.sent,
+      answered: ended('answered').length + this.#forgotten,
       left: ended('left').length,
       explained: countsOf(lost.flatMap(({ reason }) => reason ?? [])),
       unexplained: countsOf(this.unexplained.map(({ how }) => how)),

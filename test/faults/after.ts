@@ -1,27 +1,17 @@
 /** The look at everything when a row is over: T1 to T9 of the matrix; whatever is wrong becomes a sentence. */
 
-import { readFileSync } from 'node:fs'
-import { lookAt, pass, until, within } from '../harness/processes.js'
-import type { AskedEnd } from './asked.js'
+import { type Sums, twice } from '../clients/ledger.js'
+import { isAtRest, leftOf, unreaped, wrongWithLastStatus } from '../harness/at-the-end.js'
+import { pass, until, within } from '../harness/processes.js'
 import type { Bed } from './bed.js'
 import type { Server } from './server.js'
 import { activityOf } from './usage.js'
 
-/** What became of the clients of a row. */
-export interface Connections {
-  offered: number
-  ok: number
-  /** By the row itself. */
-  dropped: number
-  /** Failed, and a counter or the row says why. */
-  explained: number
-  unexplained: number
-  twice: number
-}
-
 export interface After {
   readonly wrong: string[]
-  readonly connections: Connections
+  readonly clients: Sums
+  /** How many were served twice. */
+  readonly again: number
   /** Milliseconds, but for counts. */
   readonly figures: Record<string, number>
 }
@@ -32,11 +22,13 @@ export async function lookAfter(bed: Bed): Promise<After> {
   const check = (good: boolean, sentence: string) => {
     if (!good) wrong.push(sentence)
   }
+  const note = (what: string, sentences: readonly string[]) =>
+    wrong.push(...sentences.map((sentence) => `${what}: ${sentence}`))
   const figures: Record<string, number> = { ...bed.figures }
   const largest = (name: string, value: number) => {
     figures[name] = Math.max(figures[name] ?? 0, value)
   }
-  const attempt = async (what: string, body: () => Promise<void>) => {
+  const attempt = async (what: string, body: () => Promise<unknown>) => {
     await body().catch((error: Error) => wrong.push(`${what}: ${error.message}`))
   }
   let lost = 0
@@ -47,18 +39,18 @@ export async function lookAfter(bed: Bed): Promise<After> {
     if (server.runs && server.exit === undefined && !outOfService) {
       await attempt('I8', async () => largest('served again after', await backAfter(server)))
     }
-    await attempt('clients', async () => {
-      // Who waits for nobody, for a kid that hangs for one, is dropped: the row has said all that it wanted of it.
-      for (const client of server.clients) await client.drop()
-    })
+    // Who waits for nobody, for a kid that hangs for one, is dropped: the row has said all that it wanted of it.
+    await server.dropClients()
     if (server.runs && server.exit === undefined) {
-      await attempt('T7', () => noZombies(server))
+      await attempt('T7', async () => note('T7', await zombiesOf(server)))
       figures.restarts = (figures.restarts ?? 0) + server.events('gone').length
-      if (server.isLibrary) await attempt('T8', () => atRest(server))
-      if (!server.launch.unfinished) await attempt('T9', () => idles(server))
+      if (!server.launch.unfinished) {
+        if (server.isLibrary) await attempt('T8', () => server.statusIs(isAtRest, 'rest'))
+        await attempt('T9', () => idles(server))
+      }
       if (server.launch.meanwhile !== undefined) {
         await attempt(server.launch.meanwhile, () => server.completeChange())
-        if (!outOfService) await attempt('I8', async () => void (await backAfter(server)))
+        if (!outOfService) await attempt('I8', () => backAfter(server))
       }
       await attempt('T1', async () => {
         const begun = performance.now()
@@ -67,54 +59,52 @@ export async function lookAfter(bed: Bed): Promise<After> {
       })
       check(server.exit === 0, `T1: after a stop it ended with ${server.exit}`)
     } else {
-      await attempt('T1', async () => void (await within(server.ended, 'its end')))
+      await attempt('T1', () => within(server.ended, 'its end'))
       check(
         mayEnd?.includes(server.exit as number) ?? server.exit === 0,
         `T1: ended by itself with ${server.exit}`,
       )
     }
-    for (const sentence of defectsIn(server.stderr)) wrong.push(`T4: ${sentence}`)
-    lost += lostBy(server, check)
-    if (server.end !== undefined) {
+    note('T4', defectsIn(server.stderr))
+    lost += lostBy(server)
+    if (server.end === undefined) {
+      check(!server.isLibrary || mayEnd !== undefined, 'T8: it gave no last counters')
+    } else {
+      note('T8', wrongWithLastStatus(server.end.status))
       const { extra } = server.end
       check(extra.length === 0, `T3: descriptors are left open: ${extra.join(', ')}`)
       largest('largest stall of the loop', server.end.stalls.largest)
       largest('largest stall of the loop, with a spawn', server.end.stalls.spawning)
     }
   }
-  await attempt('T2', () =>
-    until(() => bed.left().length === 0, `no process: ${bed.left()}`, 5_000),
-  )
-  const connections = await countClients(bed, lost)
-  check(connections.twice === 0, `T5: ${connections.twice} clients were served twice`)
+  note('T2', await leftOf(bed, 5_000))
+  const again = twice(bed.begun().map(([id]) => id)).length
+  check(again === 0, `T5: ${again} clients were served twice`)
+  await attempt('T6', () => until(() => bed.clients.sums.open === 0, 'all clients to end'))
+  // A counter never explains that nobody listens, or that nothing comes at all.
+  bed.clients.explain('counted by the server', ({ how }) => how === 'rst' || how === 'eof', lost)
+  for (const { count, why } of bed.excuses) bed.clients.explain(why, () => true, count)
+  const clients = bed.clients.sums
+  const failed = bed.clients.unexplained.length
   check(
-    connections.unexplained === 0,
-    `T6: ${connections.unexplained} clients failed and nothing says why: ${JSON.stringify(connections)}`,
+    failed === 0,
+    `T6: ${failed} clients failed and nothing says why: ${JSON.stringify(clients)}`,
   )
-  return { wrong, connections, figures }
+  return { wrong, clients, again, figures }
 }
 
 /** How long, in milliseconds, until a client is served. Those before it that are not must be accounted for like all others. */
 async function backAfter(server: Server): Promise<number> {
   const begun = performance.now()
-  for (;;) {
-    const end = await server.client().ended
-    if (end === 'ok') return performance.now() - begun
-    // Of an overload its kids may not have said yet that it is over.
-    if (performance.now() - begun > 5_000) throw new Error(`a client afterwards ended with ${end}`)
-    await pass(5)
-  }
+  // Of an overload its kids may not have said yet that it is over.
+  await server.servesAgain(5_000)
+  return performance.now() - begun
 }
 
-/** Dead kids that the parent has not reaped are gone a moment later. Only the library says who they are: others may be its children. */
-async function noZombies(server: Server): Promise<void> {
-  const own = new Set(server.events('spawn').map(({ pid }) => pid))
-  const zombies = () =>
-    readFileSync(`/proc/${server.pid}/task/${server.pid}/children`, 'latin1')
-      .split(' ')
-      .filter((child) => child !== '' && (own.size === 0 || own.has(Number(child))))
-      .filter((child) => lookAt(Number(child))?.state === 'Z')
-  await until(() => zombies().length === 0, 'zombies to be reaped', 2_000)
+/** Only the library says who its kids are: others may be its children. */
+function zombiesOf(server: Server): Promise<string[]> {
+  const own = server.events('spawn').map(({ pid }) => pid)
+  return unreaped(server.pid, own.length === 0 ? undefined : own, 2_000)
 }
 
 /** What is watched and not read, as the end of a pipe, turns the loop as fast as it can. */
@@ -128,35 +118,15 @@ async function idles({ pid }: Server): Promise<void> {
   throw new Error('the parent never sleeps, and nobody comes')
 }
 
-/** A client sees its end before the parent does; then everything adds up. */
-async function atRest(server: Server): Promise<void> {
-  if (server.launch.unfinished) return
-  await server.statusIs(
-    ({ counters, states }) => counters.held + states.ordered + states.late === 0,
-    'nothing to be held or ordered',
-  )
-}
-
 /** How many clients the server's counters, or its log, say have failed. */
-function lostBy(server: Server, check: (good: boolean, sentence: string) => void): number {
+function lostBy(server: Server): number {
   if (server.end === undefined) {
-    check(!server.isLibrary || server.launch.mayEnd !== undefined, 'T8: it gave no last counters')
     return server.log.reduce(
       (sum, { lost, unanswered }) => sum + Number(lost ?? 0) + Number(unanswered ?? 0),
       0,
     )
   }
-  const { counters, kids, states } = server.end.status
-  const { accepted, done, cut, skipped, held, lost, unanswered, shed, abandoned } = counters
-  const numbers = JSON.stringify(counters)
-  check(accepted === done + cut + skipped + held + lost, `T8: counters do not add up: ${numbers}`)
-  check(held === 0, `T8: connections are held after the end: ${numbers}`)
-  check(counters.deaths === counters.spawns, `T8: not every kid was reaped: ${numbers}`)
-  check(kids.length === 0, 'T8: the scoreboard is not empty')
-  check(
-    Object.values(states).every((count) => count === 0),
-    `T8: kids are left: ${JSON.stringify(states)}`,
-  )
+  const { lost, unanswered, shed, abandoned } = server.end.status.counters
   return lost + unanswered + shed + abandoned
 }
 
@@ -173,36 +143,4 @@ function defectsIn(stderr: string): string[] {
       // A kid's handler may throw what it likes.
       .filter((line) => !/"kid":/.test(line))
   )
-}
-
-async function countClients(bed: Bed, lost: number): Promise<Connections> {
-  const clients = bed.servers.flatMap((server) => [...server.clients])
-  const answered = bed.servers.reduce((sum, server) => sum + server.answered, 0)
-  const ends = new Map<AskedEnd, number>()
-  for (const client of clients) {
-    const end = await client.ended
-    ends.set(end, (ends.get(end) ?? 0) + 1)
-  }
-  const count = (end: AskedEnd) => ends.get(end) ?? 0
-  const excused = bed.excuses.reduce((sum, { count }) => sum + count, 0)
-  // A counter never explains that nobody listens, or that nothing comes at all.
-  const failed = count('rst') + count('eof')
-  const without = Math.max(0, failed - lost) + count('refused') + count('timeout')
-  const unexplained = Math.max(0, without - excused)
-  return {
-    offered: clients.length + answered,
-    ok: answered + count('ok'),
-    dropped: count('dropped'),
-    explained: failed + count('refused') + count('timeout') - unexplained,
-    unexplained,
-    twice: servedTwice(bed.ledger),
-  }
-}
-
-function servedTwice(ledger: string): number {
-  const ids = readFileSync(ledger, 'latin1')
-    .split('\n')
-    .filter((line) => line !== '')
-    .map((line) => line.split(' ')[0])
-  return ids.length - new Set(ids).size
 }

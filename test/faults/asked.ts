@@ -1,5 +1,6 @@
 /** A client of a row: it has an id, asks the handler for something, and knows what its end means. */
 
+import type { Ledger } from '../clients/ledger.js'
 import { Client, type Outcome, type Place } from '../clients/tcp.js'
 
 /** In milliseconds: whoever waits for longer was forgotten, also on a busy machine. */
@@ -16,27 +17,25 @@ export interface AskedOptions {
 /** `eof`: an end without the whole answer; `dropped`: by the row itself. */
 export type AskedEnd = 'ok' | 'rst' | 'eof' | 'refused' | 'timeout' | 'dropped'
 
+/** The clients of a row. `begun` is as `Date.now()` has it, like the times of a log. */
+export type Clients = Ledger<{ readonly id: number; readonly begun: number }>
+
 export class Asked extends Client {
   readonly id: number
-  /** As `Date.now()` has it. */
-  readonly begun = Date.now()
+  /** How it ended, once the ledger has that; never rejects. */
+  readonly ended: Promise<AskedEnd>
   #dropped = false
 
-  constructor(address: Place, id: number, what: string, options: AskedOptions) {
+  constructor(address: Place, ledger: Clients, what: string, options: AskedOptions) {
     const { timeout = patience, silent = false } = options
-    super(address, {
-      ...(silent ? {} : { send: `${id} ${what}\n` }),
-      timeout,
-    })
+    const id = ledger.sent + 1
+    super(address, { ...(silent ? {} : { send: `${id} ${what}\n` }), timeout })
     this.id = id
-  }
-
-  /** How it ended; never rejects. */
-  get ended(): Promise<AskedEnd> {
-    return this.outcome.then(({ result, text }) => {
-      if (this.#dropped) return 'dropped'
-      if (result === 'ok') return this.#isAnswer(text) ? 'ok' : 'eof'
-      return ({ reset: 'rst', closed: 'eof' } as const)[result as 'reset' | 'closed'] ?? result
+    const entry = ledger.send({ id, begun: Date.now() })
+    this.ended = this.outcome.then((outcome) => {
+      const end = this.#endOf(outcome)
+      entry.end(end === 'ok' ? 'answered' : end === 'dropped' ? 'left' : 'lost', end)
+      return end
     })
   }
 
@@ -59,6 +58,12 @@ export class Asked extends Client {
     // Node.js cannot reset a TLS socket.
     if (reset && !('encrypted' in this.socket)) this.socket.resetAndDestroy()
     return super.drop()
+  }
+
+  #endOf({ result, text }: Outcome): AskedEnd {
+    if (this.#dropped) return 'dropped'
+    if (result === 'ok') return this.#isAnswer(text) ? 'ok' : 'eof'
+    return ({ reset: 'rst', closed: 'eof' } as const)[result as 'reset' | 'closed'] ?? result
   }
 
   #isAnswer(text: string): boolean {

@@ -1,21 +1,17 @@
 /** What a row is run in: a directory, a seed, a ledger of who was served, the servers it starts, and the look at them when it is over. */
 
 import assert from 'node:assert/strict'
-import { randomUUID } from 'node:crypto'
-import { chmodSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
-import { until, withEnvironment } from '../harness/processes.js'
+import { Ledger } from '../clients/ledger.js'
+import { until } from '../harness/processes.js'
+import type { Clients } from './asked.js'
 import { type Column, inColumn, usualPlace } from './columns.js'
 import { type Launch, Server } from './server.js'
-
-/** The path of a file under test/fixtures. */
-export function fixture(path: string): string {
-  return fileURLToPath(new URL(`../fixtures/${path}`, import.meta.url))
-}
 
 export class Bed {
   /** All that is random in the row comes from it. */
@@ -25,17 +21,18 @@ export class Bed {
   /** Removed when the row is over. */
   readonly directory = realpathSync(mkdtempSync(join(tmpdir(), 'preforkd-fault-')))
   readonly servers: Server[] = []
+  readonly clients: Clients = new Ledger()
   /** What the row measured, in milliseconds, beside what the look at its end does. */
   readonly figures: Record<string, number> = {}
   /** How many clients may have failed beside those that counters explain, and why. */
   readonly excuses: { count: number; why: string }[] = []
+  /** The handler notes there whom it begins to serve: lines of `ID PID`. */
+  readonly #notes = this.path('ledger')
   readonly #ends: (() => unknown)[] = []
   readonly #lastEnds: (() => unknown)[] = []
-  readonly #mark = `PREFORKD_FAULT_ROW=${randomUUID()}`
   /** How long a row may take that can go on for ever. */
   readonly seconds: number
   readonly #column: Column
-  #lastId = 0
 
   constructor(seed: number, column: Column = 'plain', seconds = 20) {
     this.seed = seed
@@ -44,13 +41,14 @@ export class Bed {
     this.random = randomFrom(seed)
     // Kids may run as somebody else.
     chmodSync(this.directory, 0o755)
-    writeFileSync(this.ledger, '')
-    chmodSync(this.ledger, 0o666)
+    writeFileSync(this.#notes, '')
+    chmodSync(this.#notes, 0o666)
   }
 
-  /** Whom the handler has served: lines of `ID PID`. */
-  get ledger(): string {
-    return this.path('ledger')
+  /** Whom the handler has begun to serve, and in which kid. */
+  begun(): [id: number, pid: number][] {
+    const lines = readFileSync(this.#notes, 'latin1').split('\n').filter(Boolean)
+    return lines.map((line) => line.split(' ').map(Number) as [number, number])
   }
 
   path(name: string): string {
@@ -59,22 +57,22 @@ export class Bed {
 
   /** Starts the library, with our handler unless the options say otherwise; settles once it serves. */
   async serve(options: PreforkerOptions = {}, launch: Omit<Launch, 'args'> = {}): Promise<Server> {
-    return this.launch({ ...launch, options }).ready()
+    return up(this.launch({ ...launch, options }))
   }
 
   /** Starts the command; settles once it serves. */
   async command(args: readonly string[], launch: Omit<Launch, 'options'> = {}): Promise<Server> {
-    return this.launch({ ...launch, args }).ready()
+    return up(this.launch({ ...launch, args }))
   }
 
   /** Starts the library or the command, and waits for nothing. */
   launch(launch: Launch): Server {
-    const env = { FAULTS_LEDGER: this.ledger, ...launch.env }
+    const env = { FAULTS_LEDGER: this.#notes, ...launch.env }
     const whole =
       launch.args === undefined
         ? { ...launch, env, options: withHandler(launch.options ?? {}) }
         : { ...launch, env, args: completed(launch.args) }
-    const server = new Server(inColumn(whole, this.#column, this), this.#mark, () => ++this.#lastId)
+    const server = new Server(inColumn(whole, this.#column, this), this.clients)
     this.servers.push(server)
     return server
   }
@@ -116,18 +114,25 @@ export class Bed {
 
   /** Whatever the row started and that runs still, whoever its parent is by now. */
   left(): number[] {
-    return withEnvironment(this.#mark)
+    return this.servers.flatMap((server) => server.left())
   }
 
   /** Undoes all that is left; after the look. */
   async clear(): Promise<void> {
     for (const end of this.#ends) await end()
-    for (const server of this.servers) for (const client of server.clients) void client.drop()
-    for (const pid of this.left()) process.kill(pid, 'SIGKILL')
+    for (const server of this.servers) {
+      await server.dropClients()
+      server.killAll()
+    }
     await until(() => this.left().length === 0, 'what was killed to be gone')
     for (const end of this.#lastEnds) await end()
     rmSync(this.directory, { recursive: true, force: true })
   }
+}
+
+async function up(server: Server): Promise<Server> {
+  await server.ready()
+  return server
 }
 
 const ourHandler = fileURLToPath(new URL('./handler.js', import.meta.url))

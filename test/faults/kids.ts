@@ -4,7 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
-import { type Bed, fixture } from './bed.js'
+import { fixture } from '../harness/started.js'
+import type { Bed } from './bed.js'
+
+/** A handler that speaks HTTP. */
+export const web = fileURLToPath(new URL('./web.js', import.meta.url))
 
 const player = fileURLToPath(new URL('./kid.pl', import.meta.url))
 const behaves = [process.execPath, fixture('kids/behaves.js')]

@@ -13,7 +13,7 @@ export type Change = keyof typeof changes
 export async function complete(server: Server, change: Change): Promise<void> {
   const { signal, good, bad } = changes[change]
   const either = new RegExp(`${good.source}|${bad.source}`)
-  if (good.test(await server.logged(either))) return
+  if (good.test((await server.logged(either)).msg)) return
   server.signal(signal)
   await server.logged(good)
 }

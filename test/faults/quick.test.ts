@@ -34,11 +34,11 @@ void test('the look after a row finds what is wrong', async (t) => {
       await signal(server.pid, 'SIGKILL')
     },
   }
-  const { wrong, connections } = await runRow(row, seed)
+  const { wrong, clients, again } = await runRow(row, seed)
   for (const [i, what] of ['T1: ended by itself with SIGKILL', 'T8', 'T5', 'T6'].entries()) {
     t.ok(wrong[i]?.startsWith(what), `${what}: ${wrong[i]}`)
   }
-  t.match(connections, { offered: 1, ok: 0, unexplained: 1, twice: 1 })
+  t.match({ ...clients, again }, { sent: 1, answered: 0, unexplained: { eof: 1 }, again: 1 })
 })
 
 /** Rows that are run in every column: a kid dies, another changes the listener, and the parent has no descriptor left. */

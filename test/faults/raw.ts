@@ -1,7 +1,7 @@
 /** Connections of rows that say what they like, bytes and all: no id, no ledger, and nobody misses them. */
 
 import type { Socket } from 'node:net'
-import { connectTo, type Place } from '../clients/tcp.js'
+import { Client, connectTo, type Outcome, type Place } from '../clients/tcp.js'
 
 /** How long, in milliseconds, one may take altogether. */
 const patience = 10_000
@@ -16,44 +16,17 @@ export function rawClient(address: Place): Promise<Socket> {
   })
 }
 
-export interface Exchange {
-  readonly text: string
-  /** `timeout`: neither an end nor a reset came. */
-  readonly how: 'end' | 'reset' | 'timeout'
-  /** In milliseconds, from the beginning. */
-  readonly took: number
-}
-
 /** Says all of it, ends its half unless it is to stay open, and hears what comes until the end. */
-export async function exchange(
+export function exchange(
   address: Place,
   bytes: Buffer | string,
   { half = true }: { half?: boolean } = {},
-): Promise<Exchange> {
-  const begun = performance.now()
-  const socket = await rawClient(address)
-  let text = ''
-  let how: Exchange['how'] = 'end'
-  socket.setEncoding('latin1')
-  socket.on('data', (piece) => {
-    text += piece
-  })
-  socket.on('error', () => {
-    how = 'reset'
-  })
-  const timer = setTimeout(() => {
-    how = 'timeout'
-    socket.destroy()
-  }, patience)
+): Promise<Outcome> {
+  const { socket, outcome } = new Client(address, { timeout: patience })
   socket.on('end', () => socket.destroy())
   if (half) socket.end(bytes, 'latin1')
   else socket.write(bytes, 'latin1')
-  await new Promise<void>((resolve) => {
-    if (socket.destroyed) resolve()
-    else socket.once('close', () => resolve())
-  })
-  clearTimeout(timer)
-  return { text, how, took: performance.now() - begun }
+  return outcome
 }
 
 /** Does it for each number below `count`, so many at a time. */

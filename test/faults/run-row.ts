@@ -11,9 +11,6 @@ export interface Ran extends After {
   readonly lastWords: string
 }
 
-/** How many lines of a log are shown. */
-const lastLines = 30
-
 /** Never rejects: what a row throws is the first of what is wrong. */
 export async function runRow(
   row: BuiltRow,
@@ -30,10 +27,7 @@ export async function runRow(
   }
   const after = await lookAfter(bed)
   const wrong = [...thrown, ...after.wrong]
-  const lastWords =
-    wrong.length === 0
-      ? ''
-      : bed.servers.map(({ stderr }) => stderr.split('\n').slice(-lastLines).join('\n')).join('\n')
+  const lastWords = wrong.length === 0 ? '' : bed.servers.map((each) => each.lastWords).join('\n')
   await bed.clear().catch((error: Error) => wrong.push(`afterwards: ${error.message}`))
   return { ...after, wrong, seed, lastWords }
 }

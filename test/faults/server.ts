@@ -1,17 +1,18 @@
 /** A server of a row in a process of its own: the library, or the command; started, watched, asked, and ended. */
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { PreforkerEvents, PreforkerOptions, ServerStatus } from 'preforkd'
 import type { Place } from '../clients/tcp.js'
-import { isAlive, isHeir, offspring, until, within } from '../harness/processes.js'
-import { Asked, type AskedOptions } from './asked.js'
+import { lasting } from '../harness/at-the-end.js'
+import { isAlive, isHeir, until, within } from '../harness/processes.js'
+import { command, type Exit, Started } from '../harness/started.js'
+import { Asked, type AskedOptions, type Clients } from './asked.js'
 import { type Change, changes, complete } from './meanwhile.js'
 
 const library = fileURLToPath(new URL('./server-process.js', import.meta.url))
-const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 const heirWaits = new URL('./heir-waits.js', import.meta.url).href
 
 /** How a server is started. */
@@ -39,13 +40,6 @@ export interface Launch {
   readonly gate?: string
 }
 
-export interface LogLine {
-  readonly level: number
-  readonly msg: string
-  readonly kid?: number
-  readonly [key: string]: unknown
-}
-
 /** How the loop of the parent was held up, in milliseconds: in turns without a spawn, and with one. */
 export interface Stalls {
   readonly largest: number
@@ -69,61 +63,45 @@ export type Told<Name extends keyof PreforkerEvents> = {
 const hearFor = 500
 const tellFor = 10_000
 
-export class Server {
-  readonly process: ChildProcess
+export class Server extends Started {
   readonly launch: Launch
-  /** But for those that were answered, of whom a long run has millions. */
-  readonly clients = new Set<Asked>()
-  answered = 0
   /** The row is over: nobody should come any more. */
   isOver = false
-  stderr = ''
-  /** Its exit code, or the signal that ended it. */
-  readonly ended: Promise<number | NodeJS.Signals | null>
-  /** Undefined as long as it runs. */
-  exit: number | NodeJS.Signals | null | undefined
+  /** Settles when its first process has ended and was heard out, though an heir may live on. */
+  override readonly ended: Promise<Exit>
   end: End | undefined
+  readonly #ledger: Clients
+  /** Clients that have no end yet. */
+  readonly #open = new Set<Asked>()
   readonly #events: { event: string; at: number; told: object }[] = []
   readonly #asked = new Map<number, (answer: { value?: unknown; error?: string }) => void>()
-  readonly #nextId: () => number
   #hasBegun = false
   #questions = 0
-  #parsed = { upTo: 0, lines: [] as LogLine[] }
 
-  /** `mark` is a variable by which whatever it starts is found again. */
-  constructor(launch: Launch, mark: string, nextId: () => number) {
-    this.launch = launch
-    this.#nextId = nextId
+  constructor(launch: Launch, ledger: Clients) {
     const { options, args, prefix = [], env, cwd, tell = [], gate } = launch
     const waits = gate === undefined ? [] : ['--import', heirWaits]
-    const [name = '', value = ''] = mark.split('=')
     const program =
       args === undefined ? [library, JSON.stringify({ options, tell })] : [command, ...args]
-    const [first = '', ...rest] = [...prefix, process.execPath, ...waits, ...program]
-    this.process = spawn(first, rest, {
-      stdio: ['ignore', 'ignore', 'pipe', ...(args === undefined ? (['ipc'] as const) : [])],
-      env: { PATH: process.env.PATH, ...env, [name]: value, FAULTS_GATE: gate },
-      ...(cwd === undefined ? {} : { cwd }),
+    super([...prefix, process.execPath, ...waits, ...program], {
+      env: { ...env, FAULTS_GATE: gate },
+      cwd,
+      inherits: args === undefined ? { 3: 'ipc' } : {},
     })
-    this.process.stderr?.setEncoding('utf8').on('data', (text) => {
-      this.stderr += text
-    })
+    this.launch = launch
+    this.#ledger = ledger
     this.process.on('message', (message) => this.#onMessage(message as Message))
-    const disconnected: Promise<unknown> = this.isLibrary
-      ? once(this.process, 'disconnect')
+    const closed = new Promise((resolve) => this.process.once('close', resolve))
+    const disconnected = this.isLibrary
+      ? new Promise((resolve) => this.process.once('disconnect', resolve))
       : Promise.resolve()
-    disconnected.catch(() => {})
-    this.ended = new Promise((resolve, reject) => {
-      this.process.once('error', reject)
-      this.process.once('exit', (code, signal) => {
-        const exit = signal ?? code
-        this.exit = exit
-        // What it said last may still be on its way; who lives on and has standard error from it may never close it, but
-        // nobody else has its messages, so those are not given up so soon.
-        const heard = within(once(this.process, 'close'), 'its last words', hearFor)
-        const told = within(disconnected, 'its last messages', tellFor)
-        void Promise.allSettled([heard, told]).then(() => resolve(exit))
-      })
+    this.ended = once(this.process, 'exit').then(async () => {
+      // What it said last may still be on its way; who lives on and has standard error from it may never close it, but
+      // nobody else has its messages, so those are not given up so soon.
+      const heard = within(closed, 'its last words', hearFor)
+      const told = within(disconnected, 'its last messages', tellFor)
+      await Promise.allSettled([heard, told])
+      return this.exit as Exit
     })
     this.ended.catch(() => {})
   }
@@ -134,67 +112,44 @@ export class Server {
   }
 
   /** The parent's pid: after an upgrade that of the last one that was ready. */
-  get pid(): number {
-    const line = [...this.log].reverse().find(({ msg }) => msg.startsWith('ready: '))
-    return Number(/pid (\d+)/.exec(line?.msg ?? '')?.[1] ?? this.process.pid)
+  override get pid(): number {
+    return Number(/pid (\d+)/.exec(this.lines(/^ready: /).at(-1) ?? '')?.[1] ?? super.pid)
   }
 
   /** The pids of its kids now, as the system has them. */
-  get kids(): number[] {
-    return offspring(this.pid).filter((pid) => !isHeir(pid))
-  }
-
-  /** The log so far; lines that are no record are left out. */
-  get log(): readonly LogLine[] {
-    const upTo = this.stderr.lastIndexOf('\n') + 1
-    for (const line of this.stderr.slice(this.#parsed.upTo, upTo).split('\n')) {
-      if (line.startsWith('{') && line.endsWith('}')) this.#parsed.lines.push(JSON.parse(line))
-    }
-    this.#parsed.upTo = upTo
-    return this.#parsed.lines
-  }
-
-  /** Messages of the log that match. */
-  lines(pattern: RegExp): string[] {
-    return this.log.map(({ msg }) => msg).filter((msg) => pattern.test(msg))
-  }
-
-  /** Settles once so many lines of the log match; gives the last of these. */
-  async logged(pattern: RegExp, count = 1, limit?: number): Promise<string> {
-    const what = `${count} log lines like ${pattern}`
-    await until(() => this.exit !== undefined || this.lines(pattern).length >= count, what, limit)
-    const line = this.lines(pattern)[count - 1]
-    if (line === undefined) throw new Error(`ended (${this.exit}) without ${what}`)
-    return line
-  }
-
-  /** Settles once it serves: all the kids it starts with are up. */
-  async ready(): Promise<this> {
-    await this.logged(/^ready: /, 1, 20_000)
-    return this
+  override get kids(): number[] {
+    return super.kids.filter((pid) => !isHeir(pid))
   }
 
   /** Where it listens: asked for each client. */
-  address(listener = 0): Place {
+  override address(listener = 0): Place {
     this.#beginChange()
-    const { secure = false } = this.launch
-    const ready = this.log.find(({ msg }) => msg.startsWith('ready: '))
-    const text = (ready?.addresses as string[] | undefined)?.[listener] ?? ''
-    if (text.startsWith('unix:')) return { kind: 'unix', name: '', path: text.slice(5), secure }
-    const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(text) ?? []
-    return { kind: 'tcp', name: '', host, port: Number(port), secure }
+    return { ...super.address(listener), secure: this.launch.secure ?? false }
   }
 
   /** A new connection: `what` the handler is to do with it (see handler.js), which by default is to answer. */
   client(what = '', options: AskedOptions = {}): Asked {
-    const client = new Asked(this.address(options.listener), this.#nextId(), what, options)
-    this.clients.add(client)
-    void client.ended.then((end) => {
-      if (end !== 'ok') return
-      this.clients.delete(client)
-      this.answered++
-    })
+    const client = new Asked(this.address(options.listener), this.#ledger, what, options)
+    this.#open.add(client)
+    void client.ended.then(() => this.#open.delete(client))
     return client
+  }
+
+  /** Clients come one by one until one is served, for so many milliseconds at most. */
+  servesAgain(limit: number): Promise<void> {
+    return until(async () => (await this.client().ended) === 'ok', 'a client to be served', limit)
+  }
+
+  /** Asserts that the same kids are there as at the beginning, and hold nothing. */
+  async hasKept(kids: readonly number[]): Promise<void> {
+    const { counters } = await this.statusIs(({ counters }) => counters.held === 0, 'rest')
+    assert.deepEqual([counters.deaths, counters.kills, counters.lost], [0, {}, 0])
+    assert.deepEqual(this.kids, kids)
+  }
+
+  /** Drops the clients that have no end yet. */
+  async dropClients(): Promise<void> {
+    for (const client of this.#open) await client.drop()
   }
 
   /** What the library has told so far under a name. */
@@ -223,14 +178,14 @@ export class Server {
 
   /** Settles once the status is as wanted; gives it. */
   async statusIs(wanted: (status: Status) => boolean, what: string): Promise<Status> {
-    const deadline = performance.now() + 10_000
-    for (;;) {
-      const status = await this.status()
-      if (wanted(status)) return status
-      if (performance.now() > deadline)
-        throw new Error(`waited in vain for ${what}: ${JSON.stringify(status)}`)
-      await new Promise((resolve) => setTimeout(resolve, 5))
+    let status: Status | undefined
+    const unwanted = async () => {
+      status = await this.status()
+      return wanted(status) ? [] : [JSON.stringify(status)]
     }
+    const [last] = await lasting(unwanted, 10_000)
+    if (last !== undefined) throw new Error(`waited in vain for ${what}: ${last}`)
+    return status as Status
   }
 
   /** Has the library do something: see server-process.js. */
@@ -250,7 +205,7 @@ export class Server {
     return within(answer, `the server's answer to '${deed}'`, 40_000)
   }
 
-  signal(name: NodeJS.Signals): void {
+  override signal(name: NodeJS.Signals): void {
     process.kill(this.pid, name)
   }
 

@@ -64,7 +64,8 @@ function fit(points: readonly Sample[]): Line {
   return { perHour: slope * 3_600, error: error * 3_600 }
 }
 
-function sum(values: readonly number[]): number {
+/** All of them added up. */
+export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0)
 }
 

@@ -1,8 +1,7 @@
 /** System calls that fail or take long because strace has them do so: in all processes of a server, or in one that runs. */
 
-import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { until } from '../harness/processes.js'
+import { Started } from '../harness/started.js'
 import type { Bed } from './bed.js'
 
 /** Calls that strace has interfered with, as lines of its output. */
@@ -33,20 +32,10 @@ export async function tamper(
 ): Promise<Trace & { stop(): Promise<void> }> {
   const out = bed.path(`strace-of-${pid}-${Math.round(performance.now())}`)
   const args = ['-o', out, '-p', String(pid), ...expressions(inject)]
-  const strace = spawn('strace', args, { stdio: ['ignore', 'ignore', 'pipe'] })
-  const ended = new Promise<void>((resolve) => strace.once('close', () => resolve()))
-  let said = ''
-  strace.stderr.setEncoding('utf8').on('data', (text) => {
-    said += text
-  })
-  bed.finally(() => strace.kill('SIGKILL'))
-  await until(() => said.includes('attached') || strace.exitCode !== null, 'strace to attach')
-  if (strace.exitCode !== null) throw new Error(`strace cannot attach: ${said}`)
-  const stop = async () => {
-    strace.kill('SIGINT')
-    await ended
-  }
-  return { ...traceIn(out), stop }
+  const strace = new Started(['strace', ...args])
+  bed.finally(() => strace.killAll())
+  await strace.prints('attached')
+  return { ...traceIn(out), stop: async () => void (await strace.endBy('SIGINT')) }
 }
 
 function traceIn(path: string): Trace {

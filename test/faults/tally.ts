@@ -1,9 +1,9 @@
 /** Counts what became of rows, and shows it: one line a row as it goes, a table by group at the end, figures for the page. */
 
-import type { Connections } from './after.js'
 import { type Column, columns } from './columns.js'
 import { groups, type Row } from './row.js'
 import type { Ran } from './run-row.js'
+import { sum } from './slope.js'
 
 /** What became of a row in a column: how often it was injected and survived, or why not at all. */
 interface Cell {
@@ -25,14 +25,8 @@ const counts: ReadonlySet<string> = new Set([
 ])
 
 export class Tally {
-  readonly connections: Connections = {
-    offered: 0,
-    ok: 0,
-    dropped: 0,
-    explained: 0,
-    unexplained: 0,
-    twice: 0,
-  }
+  /** What became of the clients of all rows. */
+  readonly #connections: Record<string, number> = {}
   /** Every value of a figure of the rows. */
   readonly #values = new Map<string, number[]>()
   readonly #cells: Cell[] = []
@@ -41,7 +35,7 @@ export class Tally {
     this.#cells.push({ row, column, injected: 0, survived: 0, skipped: why })
   }
 
-  ran(row: Row, column: Column, { wrong, connections, figures }: Ran): void {
+  ran(row: Row, column: Column, { wrong, clients, again, figures }: Ran): void {
     let cell = this.#cells.find((each) => each.row === row && each.column === column)
     if (cell === undefined) {
       cell = { row, column, injected: 0, survived: 0 }
@@ -49,8 +43,17 @@ export class Tally {
     }
     cell.injected++
     if (wrong.length === 0) cell.survived++
-    for (const key of Object.keys(this.connections) as (keyof Connections)[]) {
-      this.connections[key] += connections[key]
+    const connections = {
+      offered: clients.sent,
+      ok: clients.answered,
+      'dropped by the test itself': clients.left,
+      'lost, explained': sum(Object.values(clients.explained)),
+      'lost, unexplained': sum(Object.values(clients.unexplained)),
+      'served twice': again,
+    }
+    for (const [what, count] of Object.entries(connections)) {
+      const name = `connections ${what}`
+      this.#connections[name] = (this.#connections[name] ?? 0) + count
     }
     // Elsewhere the times are those of a reload, or of TLS.
     if (column !== 'plain') return
@@ -79,7 +82,7 @@ export class Tally {
         const failed = numbers(own.filter(({ survived, injected }) => survived < injected))
         return `${numbers(own) - failed} of ${numbers(own)}`
       })
-      const runs = cells.reduce((sum, { injected }) => sum + injected, 0)
+      const runs = sum(cells.map(({ injected }) => injected))
       return [letter, `${numbers(cells)}`, ...shares, `${runs}`]
     })
     return [[...tableHead], ...lines]
@@ -114,18 +117,10 @@ export class Tally {
     for (const [letter, ...cells] of lines) {
       for (const [i, cell] of cells.entries()) figures[`${letter} ${tableHead[i + 1]}`] = cell
     }
-    Object.assign(figures, {
-      'connections offered': this.connections.offered,
-      'connections ok': this.connections.ok,
-      'connections dropped by the test itself': this.connections.dropped,
-      'connections lost, explained': this.connections.explained,
-      'connections lost, unexplained': this.connections.unexplained,
-      'connections served twice': this.connections.twice,
-    })
+    Object.assign(figures, this.#connections)
     for (const [name, values] of this.#values) {
       values.sort((a, b) => a - b)
-      if (name === 'restarts')
-        figures['kids that died of it, and were replaced'] = values.reduce((a, b) => a + b, 0)
+      if (name === 'restarts') figures['kids that died of it, and were replaced'] = sum(values)
       else {
         const at = (share: number) => values[Math.floor((values.length - 1) * share)]?.toFixed(0)
         const unit = counts.has(name) ? '' : ' ms'

@@ -1,9 +1,9 @@
 /** Group G: sockets that are handed in wrongly, and service managers that do not listen. */
 
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { pass, signal, until } from '../../harness/processes.js'
+import { Started } from '../../harness/started.js'
 import type { Bed } from '../bed.js'
 import { neverStarts, ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'
@@ -36,15 +36,11 @@ while True:
 `
 
 /** A service manager on a path; what it has received grows. */
-async function receive(bed: Bed, path: string): Promise<{ pid: number; text: () => string }> {
-  const receiver = spawn('python3', ['-c', manager, path], { stdio: ['ignore', 'pipe', 'inherit'] })
-  bed.finally(() => receiver.kill('SIGKILL'))
-  let text = ''
-  receiver.stdout.setEncoding('utf8').on('data', (more) => {
-    text += more
-  })
-  await until(() => text.startsWith('bound'), 'the receiver')
-  return { pid: receiver.pid as number, text: () => text }
+async function receive(bed: Bed, path: string): Promise<Started> {
+  const receiver = new Started(['python3', '-c', manager, path])
+  bed.finally(() => receiver.killAll())
+  await receiver.prints('bound\n')
+  return receiver
 }
 
 /** A server that is to tell `path` what it does, and none of whose kids is to know. */
@@ -100,10 +96,10 @@ export const activation: readonly Row[] = [
     needs: ['python3'],
     without: ownChanges,
     async run(bed) {
-      const { pid, text } = await receive(bed, bed.path('notify'))
+      const receiver = await receive(bed, bed.path('notify'))
       const server = await serveTelling(bed, bed.path('notify'))
-      await until(() => /READY=1/.test(text()), 'READY=1')
-      await signal(pid, 'SIGSTOP')
+      await receiver.prints('READY=1')
+      await signal(receiver.pid, 'SIGSTOP')
       for (let i = 0; i < 20; i++) {
         server.signal('SIGHUP')
         await pass(20)
@@ -113,12 +109,12 @@ export const activation: readonly Row[] = [
         () => server.lines(/^reloaded: /).length === server.lines(/^reloads: /).length,
         'the last reload to end',
       )
-      const before = text()
-      process.kill(pid, 'SIGCONT')
+      const before = receiver.stdout
+      receiver.signal('SIGCONT')
       // While its queue is full nothing can be told, and nobody waits for it.
-      await until(() => text() !== before, 'it to read again')
+      await until(() => receiver.stdout !== before, 'it to read again')
       await server.stop()
-      await until(() => /STOPPING=1/.test(text()), 'STOPPING=1')
+      await receiver.prints('STOPPING=1')
     },
   },
   {
@@ -129,9 +125,9 @@ export const activation: readonly Row[] = [
     halts: true,
     needs: ['python3'],
     async run(bed) {
-      const { text } = await receive(bed, bed.path('notify'))
+      const receiver = await receive(bed, bed.path('notify'))
       const server = await serveTelling(bed, bed.path('notify'), { WATCHDOG_USEC: '400000' })
-      const fed = () => text().split('WATCHDOG=1').length - 1
+      const fed = () => receiver.stdout.split('WATCHDOG=1').length - 1
       await until(() => fed() >= 2, 'the watchdog to be fed')
       await signal(server.pid, 'SIGSTOP')
       // What was sent before has arrived by then.

@@ -1,11 +1,12 @@
 /** Group E: requests that are not, over SCGI and HTTP, against kids that live. */
 
 import assert from 'node:assert/strict'
-import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
 import { chunked, malformed } from '../../features/http/malformed.js'
 import { badRequests, request } from '../../features/scgi/requests.js'
-import { type Bed, fixture } from '../bed.js'
+import { fixture } from '../../harness/started.js'
+import type { Bed } from '../bed.js'
+import { web } from '../kids.js'
 import { exchange, inTurns } from '../raw.js'
 import { ownTimeouts, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
@@ -19,13 +20,6 @@ const spoilt = 5_000
 /** A server of two kids, whose clients do not speak our own words. */
 async function serve(bed: Bed, options: PreforkerOptions): Promise<Server> {
   return bed.serve({ kids: 2, slots: 4, logLevel: 'info', ...options }, { outOfService: true })
-}
-
-/** The same kids are there as at the beginning, and hold nothing. */
-async function kidsLive(server: Server, kids: readonly number[]): Promise<void> {
-  const { counters } = await server.statusIs(({ counters }) => counters.held === 0, 'rest')
-  assert.deepEqual([counters.deaths, counters.kills, counters.lost], [0, {}, 0])
-  assert.deepEqual(server.kids, kids)
 }
 
 interface Spoiling {
@@ -46,20 +40,17 @@ async function manySpoilt(bed: Bed, server: Server, spoiling: Spoiling): Promise
     if (i === spoilt / 2) warm = weigh()
     const good = spoiling.good[Math.floor(bed.random() * spoiling.good.length)] as Buffer
     const bytes = spoil(good, telling, bed.random)
-    const { text, how } = await exchange(server.address(), bytes)
+    const { text, result } = await exchange(server.address(), bytes)
     const shown = JSON.stringify(bytes.toString('latin1').slice(0, 500))
-    assert.notEqual(how, 'timeout', `nothing came of ${shown}`)
+    assert.notEqual(result, 'timeout', `nothing came of ${shown}`)
     if (text !== '') assert.match(text, spoiling.answer, `the answer to ${shown}`)
   })
-  await kidsLive(server, kids)
+  await server.hasKept(kids)
   assert.ok(weigh() < warm * 1.25, `kids have grown from ${warm} to ${weigh()} KiB`)
 }
 
 const scgi = { handler: fixture('handlers/speaks-scgi.js'), protocol: 'scgi' } as const
-const http = {
-  handler: fileURLToPath(new URL('../web.js', import.meta.url)),
-  protocol: 'http',
-} as const
+const http = { handler: web, protocol: 'http' } as const
 const goodHttp = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'
 
 export const badHttpAndScgi: readonly Row[] = [
@@ -76,13 +67,13 @@ export const badHttpAndScgi: readonly Row[] = [
       const { kids } = server
       await inTurns(badRequests.length, 8, async (i) => {
         const { title = '', bytes = Buffer.of() } = badRequests[i] ?? {}
-        const { text, how } = await exchange(server.address(), bytes, { half: false })
+        const { text, result } = await exchange(server.address(), bytes, { half: false })
         assert.match(text, /^Status: 400 /, title)
-        assert.equal(how, 'end', title)
+        assert.equal(result, 'ok', title)
       })
       const good = await exchange(server.address(), request('', { REQUEST_URI: '/pid' }))
       assert.match(good.text, /^Status: 200 /)
-      await kidsLive(server, kids)
+      await server.hasKept(kids)
     },
   },
   {
@@ -114,16 +105,16 @@ export const badHttpAndScgi: readonly Row[] = [
       const server = await serve(bed, http)
       const { kids } = server
       for (const [name, [status, bytes]] of Object.entries(malformed)) {
-        const { text, how } = await exchange(server.address(), bytes, { half: false })
-        assert.notEqual(how, 'timeout', `${name}: the connection is closed`)
+        const { text, result } = await exchange(server.address(), bytes, { half: false })
+        assert.notEqual(result, 'timeout', `${name}: the connection is closed`)
         const statuses = [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, code]) => Number(code))
         // What is still being sent when the refusal comes may turn it into a reset.
         // Over TLS, Node.js itself says nothing in its place.
-        if ((how === 'reset' || server.launch.secure) && statuses.length === 0) continue
+        if ((result === 'reset' || server.launch.secure) && statuses.length === 0) continue
         assert.deepEqual(statuses, status === 0 ? [] : [status], name)
       }
       assert.match((await exchange(server.address(), goodHttp)).text, /^HTTP\/1\.1 200 /)
-      await kidsLive(server, kids)
+      await server.hasKept(kids)
     },
   },
   {

@@ -2,17 +2,16 @@
 
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
-import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions, SocketAddress } from 'preforkd'
+import { ask } from '../../clients/http.js'
 import { descriptorsOf, pass, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
-import { exchange, inTurns, rawClient } from '../raw.js'
+import { web } from '../kids.js'
+import { inTurns, rawClient } from '../raw.js'
 import { ownTimeouts, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 import { cpuOf, memoryOf } from '../usage.js'
-
-const web = fileURLToPath(new URL('../web.js', import.meta.url))
 
 /** A server that speaks HTTP is not asked in our own words when the row is over; each row does that itself. */
 const overHttp = { outOfService: true } as const
@@ -20,10 +19,9 @@ const request = (path = '/') => `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: 
 
 /** How long, in milliseconds, until a client is answered by a kid. */
 async function served(address: SocketAddress): Promise<number> {
-  const { text, took } = await exchange(address, request(), { half: false })
-  assert.match(text, /^HTTP\/1\.1 200 /)
-  assert.match(text, /pid \d+$/)
-  return took
+  const { status, failed, text, askedAt, endedAt } = await ask(address, { path: '/' })
+  assert.match(failed ?? `${status} ${text}`, /^200 .*pid \d+$/)
+  return endedAt - askedAt
 }
 
 async function http(bed: Bed, options: PreforkerOptions): Promise<Server> {

@@ -44,11 +44,11 @@ export const control: readonly Row[] = [
       const options = { handler, kids: 1, user: 'nobody', control: path, env: { CONTROL: path } }
       const server = await bed.serve(options, { outOfService: true })
       // The socket itself is closed to it.
-      assert.equal(await server.logged(/^control: /), 'control: EACCES')
+      assert.equal((await server.logged(/^control: /)).msg, 'control: EACCES')
       chmodSync(path, 0o666)
       assert.equal((await ask(path, '/reload', { method: 'POST' })).status, 200)
       assert.match(
-        await server.logged(/^control: /, 2),
+        (await server.logged(/^control: /, 2)).msg,
         /^control: (HTTP\/1\.1 403|EPIPE|ECONNRESET)/,
       )
       assert.equal((await ask(path, '/status')).json.phase, 'running')

@@ -4,17 +4,16 @@ import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { copyFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
-import { connect } from 'node:tls'
-import { fileURLToPath } from 'node:url'
+import type { TLSSocket } from 'node:tls'
 import type { PreforkerOptions } from 'preforkd'
+import { Connection } from '../../clients/http.js'
 import { makeCertificate, type Pair } from '../../process/certificates.js'
 import type { Bed } from '../bed.js'
+import { web } from '../kids.js'
 import { exchange, inTurns, rawClient } from '../raw.js'
 import { ownChanges, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
-
-const web = fileURLToPath(new URL('../web.js', import.meta.url))
 
 /** A server of two kids that speaks HTTPS, and its certificate. */
 async function serve(bed: Bed, options: PreforkerOptions = {}): Promise<[Server, Pair]> {
@@ -25,31 +24,14 @@ async function serve(bed: Bed, options: PreforkerOptions = {}): Promise<[Server,
 }
 
 /** Asks once; gives the certificate of the server. */
-function ask(server: Server): Promise<string> {
-  const { port, host } = server.address() as { port: number; host: string }
-  return new Promise((resolve, reject) => {
-    const socket = connect({ port, host, rejectUnauthorized: false, timeout: 10_000 })
-    let text = ''
-    socket.on('timeout', () => socket.destroy(new Error('no answer')))
-    socket.on('error', reject)
-    socket.on('data', (piece) => {
-      text += piece
-    })
-    const certificate = () => socket.getPeerX509Certificate()?.fingerprint256 ?? 'none'
-    let shown = ''
-    socket.on('secureConnect', () => {
-      shown = certificate()
-      socket.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')
-    })
-    socket.on('end', () => (/pid \d+/.test(text) ? resolve(shown) : reject(new Error(text))))
-  })
-}
-
-/** The same kids are there, and hold nothing. */
-async function kidsLive(server: Server, kids: readonly number[]): Promise<void> {
-  const { counters } = await server.statusIs(({ counters }) => counters.held === 0, 'rest')
-  assert.deepEqual([counters.deaths, counters.kills, counters.lost], [0, {}, 0])
-  assert.deepEqual(server.kids, kids)
+async function ask(server: Server): Promise<string> {
+  const connection = new Connection({ ...server.address(), secure: true })
+  const answer = connection.ask({ path: '/', headers: { Connection: 'close' } })
+  await connection.connected
+  const shown = (connection.socket as TLSSocket).getPeerX509Certificate()?.fingerprint256
+  const { text, failed } = await answer
+  assert.match(failed ?? text, /pid \d+/)
+  return shown ?? 'none'
 }
 
 const fingerprint = ({ pem }: Pair) => new X509Certificate(pem).fingerprint256
@@ -75,7 +57,7 @@ export const encryption: readonly Row[] = [
       const begun = performance.now()
       await ask(server)
       bed.figures['a good client beside silent ones'] = performance.now() - begun
-      await kidsLive(server, kids)
+      await server.hasKept(kids)
       const { counters } = await server.status()
       assert.equal(counters.cut, 200, 'each was cut off in time')
     },
@@ -95,12 +77,12 @@ export const encryption: readonly Row[] = [
         const noise = Buffer.from(Array.from({ length: 600 }, () => bed.between(0, 255)))
         const hello = Buffer.concat([Buffer.from('160301020001000200030301', 'hex'), noise])
         const words = [noise, Buffer.from('GET / HTTP/1.1\r\nHost: a\r\n\r\n'), hello]
-        const { text, how } = await exchange(server.address(), words[i % 3] as Buffer)
-        assert.notEqual(how, 'timeout')
+        const { text, result } = await exchange(server.address(), words[i % 3] as Buffer)
+        assert.notEqual(result, 'timeout')
         assert.doesNotMatch(text, /pid/)
       })
       await ask(server)
-      await kidsLive(server, kids)
+      await server.hasKept(kids)
     },
   },
   {
@@ -154,7 +136,7 @@ export const encryption: readonly Row[] = [
       copyFileSync(makeCertificate(bed.directory).cert, pair.cert)
       await assert.rejects(server.ask('reload'), /is not the key of the certificate in/)
       assert.equal(await ask(server), fingerprint(pair), 'the old certificate serves')
-      await kidsLive(server, kids)
+      await server.hasKept(kids)
     },
   },
 ]

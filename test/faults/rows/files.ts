@@ -1,12 +1,11 @@
 /** Group G: pid and log files that are not what they should be, full disks, and files that go away. */
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { linkSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { Client } from '../../clients/tcp.js'
 import { descriptorsOf, descriptorsOfKid, signal, until } from '../../harness/processes.js'
-import { fixture } from '../bed.js'
+import { fixture, Started } from '../../harness/started.js'
 import { neverStarts, unheard } from '../reasons.js'
 import type { Row } from '../row.js'
 
@@ -48,16 +47,16 @@ export const files: readonly Row[] = [
       const dead = await bed.command(['--kids', '1', '--pid-file', path], { mayEnd: ['SIGKILL'] })
       await signal(dead.pid, 'SIGKILL')
       const program = [
-        'import fcntl, sys',
+        'import fcntl, signal, sys',
         'file = open(sys.argv[1])',
         'fcntl.flock(file, fcntl.LOCK_EX)',
         'fcntl.lockf(file, fcntl.LOCK_SH)',
-        'print(flush=True)',
-        'sys.stdin.read()',
+        'print("locked", flush=True)',
+        'signal.pause()',
       ]
-      const reader = spawn('python3', ['-c', program.join('\n'), path])
-      bed.finally(() => reader.kill())
-      await once(reader.stdout, 'data')
+      const reader = new Started(['python3', '-c', program.join('\n'), path])
+      bed.finally(() => reader.killAll())
+      await reader.prints('locked\n')
       const server = await bed.command(['--kids', '1', '--pid-file', path])
       assert.equal(readFileSync(path, 'utf8'), `${server.pid}\n`)
     },

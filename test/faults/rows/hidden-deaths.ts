@@ -18,7 +18,7 @@ async function serveHider(bed: Bed, how: string, mayEnd: readonly number[] = [])
 
 /** Ends what traces kid 1. */
 async function endTracer(server: Server): Promise<void> {
-  const line = await server.logged(/^kid 1 .*: process \d+ traces it/)
+  const { msg: line } = await server.logged(/^kid 1 .*: process \d+ traces it/)
   await signal(Number(/process (\d+) traces/.exec(line)?.[1]), 'SIGKILL')
 }
 

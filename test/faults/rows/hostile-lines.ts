@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
+import { fairNow } from '../../harness/fair-time.js'
 import { signal } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { foreign, hex, hostile, played } from '../kids.js'
@@ -21,9 +22,9 @@ function play(bed: Bed, scripts: readonly string[], changes: PreforkerOptions = 
 
 /** Clients come one by one, and must be served, until so many kids were killed, each for the reason. */
 async function untilKilled(server: Server, count: number, reason: RegExp): Promise<void> {
-  const deadline = performance.now() + 15_000
+  const deadline = fairNow() + 15_000
   while (server.events('kill').length < count) {
-    assert.ok(performance.now() < deadline, `only ${server.events('kill').length} were killed`)
+    assert.ok(fairNow() < deadline, `only ${server.events('kill').length} were killed`)
     assert.equal(await server.client().ended, 'ok')
   }
   for (const { kid, reason: why, detail } of server.events('kill')) {

@@ -1,11 +1,10 @@
 /** Group F: one fault after another under constant load; in a long run, leaks show as well. */
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { descriptorsOf, offspring, pass, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { chaos } from '../chaos.js'
-import { type Death, type Failure, unexplained } from '../explain.js'
+import { type Death, unexplained } from '../explain.js'
 import { load } from '../load.js'
 import { ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'
@@ -52,6 +51,7 @@ export const longRuns: readonly Row[] = [
       while (seconds() < bed.seconds) {
         await pass(bed.between(500, 3_000))
         assert.equal(server.exit, undefined, 'the server lives')
+        bed.clients.forgetAnswered()
         await chaos[kinds[bed.between(0, kinds.length - 1)] as string]?.(server, bed)
       }
       clearInterval(sampling)
@@ -76,21 +76,21 @@ function ownDescriptors(pid: number): number {
 
 /** Each client that failed was one of a certain kid's when that died, not only as many as were lost in all. */
 async function eachIsExplained(bed: Bed, server: Server): Promise<void> {
-  const served = new Map<number, number>()
-  for (const line of readFileSync(bed.ledger, 'latin1').split('\n')) {
-    const [id = 0, pid = 0] = line.split(' ').map(Number)
-    served.set(id, pid)
-  }
-  const failures: Failure[] = []
-  for (const client of server.clients) {
-    const how = await client.ended
-    if (how === 'dropped') continue
-    const { endedAfter } = await client.outcome
-    const { id, begun } = client
-    // Closed by its kid for its time, which costs nobody else anything.
-    if (endedAfter >= connectionTimeout && how !== 'timeout') bed.excuse(1, 'connectionTimeout')
-    else failures.push({ id, begun, ended: begun + endedAfter, how, pid: served.get(id) })
-  }
+  // Some that a fault has sent may still be under way.
+  await until(() => bed.clients.sums.open === 0, 'the last clients to end', 90_000)
+  const served = new Map(bed.begun())
+  // Closed by its kid for its time, which costs nobody else anything.
+  bed.clients.explain(
+    'connectionTimeout',
+    ({ took = 0, how }) => took >= connectionTimeout && how !== 'timeout',
+  )
+  const failures = bed.clients.unexplained.map(({ told: { id, begun }, took = 0, how }) => ({
+    id,
+    begun,
+    ended: begun + took,
+    how,
+    pid: served.get(id),
+  }))
   assert.deepEqual(unexplained(failures, deathsIn(server)), [], 'some death explains each')
 }
 

@@ -1,14 +1,12 @@
 /** Group C: kids that do something to the listener that all share. */
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { freePort } from '../../harness/places.js'
 import type { Bed } from '../bed.js'
 import { played } from '../kids.js'
 import { load } from '../load.js'
 import { foreignKids, neverServes, sameKids } from '../reasons.js'
 import type { BuiltRow, Row } from '../row.js'
-import type { Server } from '../server.js'
 
 interface Change {
   readonly number: number
@@ -52,7 +50,10 @@ function rowOf({ number, how, said, where }: Change): BuiltRow {
       ...(isUnix ? neverServes : {}),
     },
     async run(bed) {
-      const places = { 'a port that was asked for': await freePort(), 'a Unix socket': unixAt(bed) }
+      const places = {
+        'a port that was asked for': `127.0.0.1:${await freePort()}`,
+        'a Unix socket': unixAt(bed),
+      }
       const listen = where === undefined ? {} : { listen: places[where] }
       const server = bed.launch({
         options: { kids: 2, connectionTimeout: 20_000, ...listen },
@@ -69,7 +70,7 @@ function rowOf({ number, how, said, where }: Change): BuiltRow {
       if (isUnix) {
         await server.logged(/^listening again at unix:.* failed with EINVAL/)
         assert.equal(await server.ended, 1, 'it cannot be put right: the server stops')
-      } else await servedAgain(server)
+      } else await server.servesAgain(10_000)
       const { ok, dropped, ...others } = await traffic.stop()
       assert.equal(others.eof, 0, 'nobody is let in and sent away without a word')
       bed.excuse(others.rst + others.refused + others.timeout, 'nobody listened, or it was reset')
@@ -84,23 +85,8 @@ function rowOf({ number, how, said, where }: Change): BuiltRow {
   }
 }
 
-/** Clients come until one is served. */
-async function servedAgain(server: Server): Promise<void> {
-  const deadline = performance.now() + 10_000
-  while ((await server.client().ended) !== 'ok') assert.ok(performance.now() < deadline)
-}
-
 function unixAt(bed: Bed): string {
   return `unix:${bed.path('s')}`
-}
-
-async function freePort(): Promise<string> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as { port: number }
-  server.close()
-  await once(server, 'close')
-  return `127.0.0.1:${port}`
 }
 
 export const sharedListeners: readonly Row[] = [

@@ -1,7 +1,6 @@
 /** Group F: stops under load, storms of signals, parents that are killed, and standard error that nobody reads. */
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { signals as known } from '../../../src/features/service/meaning.js'
 import { isAlive, pass, signal, until } from '../../harness/processes.js'
 import type { Asked } from '../asked.js'
@@ -34,8 +33,7 @@ async function endAll(bed: Bed, server: Server): Promise<void> {
 
 /** Whom the handler has begun to serve. */
 function served(bed: Bed): Set<number> {
-  const lines = readFileSync(bed.ledger, 'latin1').trim().split('\n')
-  return new Set(lines.map((line) => Number(line.split(' ')[0])))
+  return new Set(bed.begun().map(([id]) => id))
 }
 
 export const signals: readonly Row[] = [

@@ -109,7 +109,7 @@ export const sockets: readonly Row[] = [
         const server = await bed.command(['--listen', `unix:${path}`, ...flags])
         const [old = 0] = server.kids
         const held = server.client('keep')
-        await until(() => readFileSync(bed.ledger, 'latin1') !== '', 'it to be held')
+        await until(() => bed.begun().length > 0, 'it to be held')
         const waiting = server.client()
         await waiting.connected
         rmSync(path)
@@ -132,7 +132,7 @@ export const sockets: readonly Row[] = [
         }
         const times = server.lines(gone).length
         const last = server.client('keep')
-        await until(() => readFileSync(bed.ledger, 'latin1').split('\n').length === 4, 'a client')
+        await until(() => bed.begun().length === 3, 'a client')
         server.signal('SIGTERM')
         // Longer than it takes to look for the file.
         await until(() => !existsSync(path), 'the file to go').then(() => pass(1_200))

@@ -6,6 +6,7 @@ import { formatStatus, parseStatus } from '../../../src/protocol/statuses.js'
 import { isLawful } from '../../core/lawful.js'
 import { Scene } from '../../core/scene.js'
 import { mutate } from '../../features/messages/ipc/mutate.js'
+import { lasting } from '../../harness/at-the-end.js'
 import type { Bed } from '../bed.js'
 import { hex, played } from '../kids.js'
 import { foreignKids, sameKids } from '../reasons.js'
@@ -197,15 +198,11 @@ async function playAtRandom(bed: Bed): Promise<void> {
     readyTimeout: 5_000,
   })
   const gone = () => new Set(server.events('gone').map(({ kid }) => kid))
-  const isOver = () => hostile.every((_, i) => gone().has(i + 3))
-  const deadline = performance.now() + 60_000
-  while (!isOver()) {
-    if (performance.now() > deadline) {
-      const left = hostile.filter((_, i) => !gone().has(i + 3))
-      throw new Error(`these go on: ${left.join('\n')}`)
-    }
+  const goOn = async () => {
     await Promise.all([1, 2, 3, 4].map(() => server.client().ended))
+    return hostile.filter((_, i) => !gone().has(i + 3))
   }
+  assert.deepEqual(await lasting(goOn, 60_000), [], 'all hostile kids have gone')
   const { counters, stalls } = await server.status()
   assert.ok((counters.kills.protocol ?? 0) >= 5, 'many were killed for what they said')
   assert.ok(stalls.largest < 200, `the loop was held up for ${stalls.largest} ms`)
