@@ -1,9 +1,10 @@
 /** Benches: an app as it is behind a proxy, which keeps its connections, while requests block and while its processes are replaced. */
 
-import { setTimeout as pause } from 'node:timers/promises'
+import { atPort } from '../harness/places.js'
+import { pass } from '../harness/processes.js'
 import { Clients } from '../outside/clients.js'
 import type { Arguments } from './arguments.js'
-import { again, askKept, closing, placeOf, wrk } from './clients.js'
+import { again, askKept, closing, wrk } from './clients.js'
 import { type Contestant, hold } from './contest.js'
 import { type ProxyName, startProxy } from './proxies.js'
 import type { Running } from './servers.js'
@@ -88,12 +89,12 @@ export async function reloads(given: Arguments): Promise<void> {
           [`${times} processes told to end`, endOne],
         ] as const) {
           const plan = { rate: 100, seconds: 120, keeps: true, posts: 1 }
-          const clients = new Clients({ to: [placeOf(front)], ...plan })
+          const clients = new Clients({ to: [atPort(front.port)], ...plan })
           for (let i = 0; i < times; i++) {
-            await pause(between)
+            await pass(between)
             await act?.()
           }
-          await pause(between)
+          await pass(between)
           await clients.end()
           const { sent, answered } = clients.ledger.sums
           figures[`${name}: requests`] = sent

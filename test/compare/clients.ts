@@ -5,7 +5,8 @@ import { promisify } from 'node:util'
 import { ClientProcess } from '../../src/tools/herd/lab/client-process.js'
 import type { LabLoad, LabLoadResult, Requests } from '../../src/tools/herd/lab/lab-load.js'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
-import { now, type Place } from '../clients/http.js'
+import { now } from '../clients/http.js'
+import { atPort } from '../harness/places.js'
 import { Clients, type Plan } from '../outside/clients.js'
 import type { Figures } from './contest.js'
 import type { Size } from './servers.js'
@@ -148,7 +149,7 @@ export async function askKept(
   { seconds, settle, ...plan }: Pick<Plan, 'rate' | 'seconds' | 'slow'> & { settle: number },
 ): Promise<Figures> {
   const begun = now()
-  const to = [placeOf(served)]
+  const to = [atPort(served.port)]
   const clients = new Clients({ ...plan, to, seconds: settle + seconds, keeps: true })
   await clients.finish()
   const { entries } = clients.ledger
@@ -162,8 +163,4 @@ export async function askKept(
     'kept %': (100 * answered.filter(({ told }) => told.isKept).length) / answered.length,
     failed: late.length - answered.length,
   }
-}
-
-export function placeOf({ port }: Served): Place {
-  return { kind: 'tcp', name: 'compare', host: '127.0.0.1', port }
 }

@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { readOrEmpty } from '../../src/system/processes/proc.js'
 import { ask } from '../clients/http.js'
+import { atPort, freePort } from '../harness/places.js'
 import type { Arguments } from './arguments.js'
-import { placeOf } from './clients.js'
 import { type Figures, hold } from './contest.js'
-import { beside, freePort, type Running, startPreforkd } from './servers.js'
+import { beside, type Running, startPreforkd } from './servers.js'
 
 const idleConnections = 10_000
 /** How many of them are opened at once. More would only wait in the backlog. */
@@ -58,7 +58,7 @@ export async function costs(given: Arguments): Promise<void> {
       use(async (server) => {
         for (let asked = 0; asked < 4 * 1_000; asked += together) {
           const some = Array.from({ length: together }, () =>
-            ask(placeOf(server), { path: '/fast' }),
+            ask(atPort(server.port), { path: '/fast' }),
           )
           await Promise.all(some)
         }

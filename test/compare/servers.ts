@@ -1,21 +1,17 @@
 /** Starts what the benches measure, in the background of this process: a built preforkd, node:cluster, and other programs. */
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import pTimeout from 'p-timeout'
 import {
   findLauncher,
   launchArguments,
   launchEnvironment,
 } from '../../src/system/processes/launcher.js'
 import { costOfAll } from '../../src/tools/herd/counters.js'
-import { kidsOf } from '../../src/tools/herd/lab/processes.js'
+import { atPort, freePort, portOf } from '../harness/places.js'
+import { until } from '../harness/processes.js'
+import { Started } from '../harness/started.js'
 import type { Arguments } from './arguments.js'
 import type { Contestant } from './contest.js'
 
@@ -44,13 +40,10 @@ export async function startPreforkd(
 ): Promise<Running> {
   const command = join(dist, 'cli/main.js')
   if (!existsSync(command)) throw new Error(`there is no built preforkd in ${dist}`)
-  const started = startBound([process.execPath, command, '--no-config', ...flags], env)
-  try {
-    return runningAt(started, await pTimeout(toldPort(started), { milliseconds: patience }))
-  } catch (error) {
-    await end(started)
-    throw error
-  }
+  return start([process.execPath, command, '--no-config', ...flags], env, async (started) => {
+    await started.ready()
+    return portOf(started.address())
+  })
 }
 
 /** Starts a program that listens at the port that it is told. @throws Error where it does not */
@@ -59,15 +52,10 @@ export async function startProgram(
   env: NodeJS.ProcessEnv = {},
 ): Promise<Running> {
   const port = await freePort()
-  const started = startBound(wordsFor(port), { ...env, PORT: `${port}` })
-  started.stderr?.resume()
-  try {
-    await listens(started, port)
-    return runningAt(started, port)
-  } catch (error) {
-    await end(started)
-    throw error
-  }
+  return start(wordsFor(port), { ...env, PORT: `${port}` }, async (started) => {
+    await started.listens(atPort(port))
+    return port
+  })
 }
 
 export interface Size {
@@ -110,69 +98,28 @@ export function cpuOf({ pid, kids }: Running): { parent: number; all: number } {
   return { parent: of([pid]), all: of([pid, ...kids()]) }
 }
 
-function runningAt(started: ChildProcess, port: number): Running {
-  const pid = started.pid as number
-  return { port, pid, kids: () => kidsOf(pid), stop: () => end(started) }
-}
-
-/** Starts a program that ends when this process does, however that ends. Of our environment it has nothing but the path. */
-function startBound([program = '', ...args]: readonly string[], env: NodeJS.ProcessEnv) {
+/** Starts a program that ends when this process does, however that ends. `up` settles with its port once it serves. */
+async function start(
+  [program = '', ...args]: readonly string[],
+  env: NodeJS.ProcessEnv,
+  up: (started: Started) => Promise<number>,
+): Promise<Running> {
   const launch = {
     ...{ descriptors: 3, umask: undefined, chdir: undefined },
     ...{ reads: [], identity: undefined },
   }
-  return spawn(findLauncher(), launchArguments(launch, program, args), {
-    env: launchEnvironment({ ...usual, ...env }),
-    stdio: ['ignore', 'ignore', 'pipe'],
-  })
-}
-
-/** The port in the log of preforkd, a line of which says that it is ready. */
-async function toldPort(started: ChildProcess): Promise<number> {
-  const output = started.stderr as NonNullable<ChildProcess['stderr']>
-  for await (const line of createInterface({ input: output })) {
-    const { addresses } = JSON.parse(line) as { addresses?: string[] }
-    if (addresses === undefined) continue
-    output.resume()
-    return Number(addresses[0]?.split(':').at(-1))
+  const words = [findLauncher(), ...launchArguments(launch, program, args)]
+  const started = new Started(words, { env: launchEnvironment({ ...usual, ...env }), patience })
+  const stop = async () => {
+    started.signal('SIGTERM')
+    // What other servers leave behind may keep their output open.
+    const ended = until(() => started.exit !== undefined, `${program} to end`, patience)
+    await ended.finally(() => started.killAll())
   }
-  throw new Error('preforkd ended before it was ready')
-}
-
-/** A port that nobody has at present. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as { port: number }
-  server.close()
-  await once(server, 'close')
-  return port
-}
-
-async function listens(started: ChildProcess, port: number): Promise<void> {
-  const deadline = performance.now() + patience
-  for (;;) {
-    const socket = connect(port, '127.0.0.1')
-    try {
-      await once(socket, 'connect')
-      return
-    } catch (error) {
-      const over = started.exitCode !== null || started.pid === undefined
-      if (over || performance.now() > deadline) throw error
-      await pause(20)
-    } finally {
-      socket.destroy()
-    }
-  }
-}
-
-async function end(started: ChildProcess): Promise<void> {
-  if (started.pid === undefined || started.exitCode !== null || started.signalCode !== null) return
-  const exit = once(started, 'exit')
-  started.kill('SIGTERM')
   try {
-    await pTimeout(exit, { milliseconds: patience })
-  } finally {
-    started.kill('SIGKILL')
+    return { port: await up(started), pid: started.pid, kids: () => started.kids, stop }
+  } catch (error) {
+    await stop()
+    throw error
   }
 }

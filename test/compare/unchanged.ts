@@ -4,16 +4,10 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { freePort } from '../harness/places.js'
 import { buildNext, installIn } from '../programs/folder.js'
 import type { Arguments } from './arguments.js'
-import {
-  beside,
-  freePort,
-  type Running,
-  startCluster,
-  startPreforkd,
-  startProgram,
-} from './servers.js'
+import { beside, type Running, startCluster, startPreforkd, startProgram } from './servers.js'
 
 const processes = 4
 

@@ -1,9 +1,10 @@
 /** Bench: what it costs a server that somebody watches it: a subscriber, and every second a status, samples and metrics. */
 
 import { mkdtempSync, rmSync } from 'node:fs'
-import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { ask, Connection } from '../clients/http.js'
+import { placeOf } from '../harness/places.js'
 import type { Arguments } from './arguments.js'
 import { closedLoop, latenciesOf, NewConnections } from './clients.js'
 import { hold } from './contest.js'
@@ -29,7 +30,7 @@ export async function watched(given: Arguments): Promise<void> {
       contestants,
       warmUp: (server) => client.warmUp(server, given.warmUp),
       async measure(server, round) {
-        const end = server.isWatched ? watch(server.socketPath) : () => {}
+        const end = server.isWatched ? watch(server.socketPath, given.seconds) : () => {}
         const before = cpuOf(server)
         const result = await client.make(server, closedLoop, given.seconds, round)
         const { parent } = cpuOf(server)
@@ -48,13 +49,15 @@ export async function watched(given: Arguments): Promise<void> {
 }
 
 /** Watches a server at its control socket. Returns what ends that. */
-function watch(socketPath: string): () => void {
-  const ask = (path: string) =>
-    get({ socketPath, path, agent: false }, (answer) => answer.resume()).on('error', () => {})
-  const subscriber = ask('/events')
-  const timer = setInterval(() => ['/status', '/samples', '/metrics'].forEach(ask), 1_000)
+function watch(socketPath: string, seconds: number): () => void {
+  const control = placeOf(`unix:${socketPath}`)
+  const subscriber = new Connection(control)
+  void subscriber.ask({ path: '/events', timeout: (seconds + 60) * 1_000 })
+  const timer = setInterval(() => {
+    for (const path of ['/status', '/samples', '/metrics']) void ask(control, { path })
+  }, 1_000)
   return () => {
-    subscriber.destroy()
+    void subscriber.leave()
     clearInterval(timer)
   }
 }

@@ -1,4 +1,4 @@
-// Serves an app as its framework does by itself: node plain.js APP.js; says its port, and ends with its standard input.
+// Serves an app as its framework does by itself: node plain.js APP.js; says that it is ready as preforkd does.
 
 import { createServer } from 'node:http'
 import { pathToFileURL } from 'node:url'
@@ -19,7 +19,9 @@ if (typeof app === 'function') {
 function ready() {
   // As servers.ts has it for preforkd: a busy machine may need longer for some probes than the five seconds of Node.js.
   server.keepAliveTimeout = 60_000
-  process.stdout.write(`${server.address().port}\n`)
+  const addresses = [`${where.host}:${server.address().port}`]
+  console.error(JSON.stringify({ level: 30, msg: `ready: ${addresses}`, addresses }))
 }
 
-process.stdin.resume().once('end', () => process.exit())
+// Whoever has started it may be killed.
+for (const event of ['SIGTERM', 'disconnect']) process.once(event, () => process.exit())

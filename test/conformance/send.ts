@@ -1,8 +1,9 @@
 /** Sends probes to a server on loopback, each on a connection of its own, and says what came of each. */
 
 import { once } from 'node:events'
-import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
+import { ask } from '../clients/http.js'
+import { atPort } from '../harness/places.js'
 import type { Probe } from './probe.js'
 
 /** What a server made of a probe. */
@@ -19,6 +20,8 @@ const atOnce = 200
 const turns = 3
 /** A server that never stops sending is cut off after so many. */
 const mostTurns = 1_000
+/** In milliseconds. A client that gives up early would take a busy server for a silent one. */
+const patience = 600_000
 
 /** The answers in the order of the probes. Rejects when a connection cannot be made: then there is no server. */
 export async function sendAll(probes: readonly Probe[], port: number): Promise<Answer[]> {
@@ -54,14 +57,9 @@ async function silence(clients: readonly Client[], port: number): Promise<void> 
   let silent = 0
   for (let turn = 0; turn < mostTurns && silent < turns; turn++) {
     const before = heard()
-    await beServed(port)
+    await ask(atPort(port), { path: '/', timeout: patience })
     silent = heard() === before ? silent + 1 : 0
   }
-}
-
-async function beServed(port: number): Promise<void> {
-  const request = get({ port, host: '127.0.0.1', agent: false }, (response) => response.resume())
-  await once(request, 'close')
 }
 
 class Client {

@@ -1,11 +1,12 @@
 /** HAProxy or nginx as examples/hosts has them, and what HAProxy says of the hosts. */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { connect } from 'node:net'
-import { text } from 'node:stream/consumers'
-import { pass, within } from '../harness/processes.js'
+import { Client } from '../clients/tcp.js'
+import { placeOf } from '../harness/places.js'
+import { until } from '../harness/processes.js'
+import type { Started } from '../harness/started.js'
 import type { ServerName } from './host.js'
-import { type HostName, Program } from './network.js'
+import { type HostName, startAt } from './network.js'
 
 export type BalancerName = 'haproxy' | 'nginx'
 
@@ -15,7 +16,7 @@ const onlyPreforkd =
 const file = '/run/balancer/conf'
 
 export class Balancer {
-  #program: Program | undefined
+  #program: Started | undefined
   #loads = 0
 
   constructor(
@@ -37,19 +38,19 @@ export class Balancer {
   async start(): Promise<void> {
     this.#loads++
     if (this.name === 'haproxy') {
-      this.#program = new Program('balancer', ['haproxy', '-W', '-db', '-f', file])
-      await this.#program.says('Loading success')
+      this.#program = startAt('balancer', ['haproxy', '-W', '-db', '-f', file])
+      await this.#program.prints('Loading success')
     } else {
       const own = 'daemon off; pid /run/balancer/pid; error_log stderr notice;'
-      this.#program = new Program('balancer', ['nginx', '-c', file, '-g', own])
-      await this.#program.says('start worker process ')
+      this.#program = startAt('balancer', ['nginx', '-c', file, '-g', own])
+      await this.#program.prints('start worker process ')
     }
   }
 
   /** Reads the configuration again. */
   async reload(): Promise<void> {
-    this.#program?.process.kill('SIGUSR2')
-    await this.#program?.says('Loading success', ++this.#loads)
+    this.#program?.signal('SIGUSR2')
+    await this.#program?.prints('Loading success', ++this.#loads)
   }
 
   /**
@@ -69,22 +70,19 @@ export class Balancer {
   }
 
   async #shows(host: HostName, column: string, isSo: (value: string) => boolean): Promise<void> {
-    const deadline = performance.now() + 30_000
-    for (;;) {
+    const shows = async () => {
       const lines = (await ask('show stat')).split('\n').map((line) => line.split(','))
       const row = lines.find(([backend, server]) => backend === 'app' && server === host)
-      const value = row?.[lines[0]?.indexOf(column) ?? -1] ?? 'nothing'
-      if (isSo(value)) return
-      if (performance.now() > deadline)
-        throw new Error(`HAProxy says of ${host}: ${column} ${value}`)
-      await pass(50)
+      return isSo(row?.[lines[0]?.indexOf(column) ?? -1] ?? 'nothing')
     }
+    await until(shows, `HAProxy to show another ${column} of ${host}`, 30_000)
   }
 }
 
 /** What HAProxy answers to a command. */
 async function ask(command: string): Promise<string> {
-  const socket = connect('/run/haproxy.sock')
-  socket.write(`${command}\n`)
-  return within(text(socket), `HAProxy's answer to '${command}'`)
+  const client = new Client(placeOf('unix:/run/haproxy.sock'), { send: `${command}\n` })
+  const { result, text } = await client.outcome
+  if (result !== 'ok') throw new Error(`HAProxy does not answer to '${command}': ${result}`)
+  return text
 }

@@ -2,7 +2,7 @@
 
 import { type Answer, Connection, now, type Place } from '../clients/http.js'
 import { type Entry, Ledger } from '../clients/ledger.js'
-import { until } from '../harness/processes.js'
+import { pass, until } from '../harness/processes.js'
 
 export interface Plan {
   /** Where requests go, in turn. */
@@ -113,8 +113,7 @@ export class Clients {
 
   /** Settles when they have sent for as long as they were told to. */
   async finish(): Promise<void> {
-    const { seconds } = this.#plan
-    await new Promise((resolve) => setTimeout(resolve, seconds * 1_000))
+    await pass(this.#plan.seconds * 1_000)
     await this.end()
   }
 

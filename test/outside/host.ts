@@ -1,16 +1,16 @@
 /** One host: its server, what is deployed there, and what it has begun to serve. */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { offspring, until } from '../harness/processes.js'
+import { until } from '../harness/processes.js'
+import { command, type Started } from '../harness/started.js'
 import { manifestOf } from './manifests.js'
-import { type HostName, Program, placeOf } from './network.js'
+import { type HostName, placeOf, startAt } from './network.js'
 
 /** How it is served; `pod`: by what the manifest of examples/kubernetes says. */
 export type ServerName = 'preforkd' | 'cluster' | 'pod'
 
 const app = 'test/outside/app.mjs'
 const example = 'examples/hosts/preforkd.config.mjs'
-const command = 'dist/cli/main.js'
 const podArgs: string[] = manifestOf('Deployment').spec.template.spec.containers[0].args
 
 const words: Readonly<Record<ServerName, readonly string[]>> = {
@@ -23,7 +23,7 @@ export class Host {
   readonly place: ReturnType<typeof placeOf>
   readonly #folder: string
   readonly #words: readonly string[]
-  #server: Program | undefined
+  #server: Started | undefined
 
   constructor(
     readonly name: HostName,
@@ -44,22 +44,22 @@ export class Host {
   }
 
   async start(): Promise<void> {
-    this.#server = new Program(this.name, this.#words, { HOST_FOLDER: this.#folder })
-    await this.#server.says('ready: ')
+    this.#server = startAt(this.name, this.#words, { HOST_FOLDER: this.#folder })
+    await this.#server.prints('ready: ')
   }
 
   /** Replaces the kids, and returns when those that were there have gone. */
   async reload(): Promise<void> {
-    const old = this.kids()
-    this.server.process.kill('SIGHUP')
-    await until(() => this.kids().every((pid) => !old.includes(pid)), 'the old kids to go', 60_000)
+    const old = this.server.kids
+    this.server.signal('SIGHUP')
+    await until(
+      () => this.server.kids.every((pid) => !old.includes(pid)),
+      'the old kids to go',
+      60_000,
+    )
   }
 
-  kids(): number[] {
-    return offspring(this.server.process.pid as number)
-  }
-
-  get server(): Program {
+  get server(): Started {
     if (this.#server === undefined) throw new Error(`${this.name} has no server`)
     return this.#server
   }

@@ -59,7 +59,7 @@ const stories: readonly Story[] = [
         const release = `new-${host.name}`
         // preforkd says itself that it stops. Others refuse clients at once, and may reset one that comes at that moment.
         if (host.kind === 'cluster') await bed.balancer.sends(host.name, false)
-        await host.server.end('SIGTERM')
+        await host.server.endBy('SIGTERM')
         host.deploy(release)
         await host.start()
         if (host.kind === 'cluster') await bed.balancer.sends(host.name, true)
@@ -92,7 +92,7 @@ const stories: readonly Story[] = [
     title: 'a host whose kids hang',
     async tell({ second: host, clients }) {
       const from = now()
-      const hanging = host.kids()
+      const hanging = host.server.kids
       for (const pid of hanging) process.kill(pid, 'SIGUSR2')
       const byHost = clients.get(20, `by ${host.name}`, ({ by }) => by === host.name)
       const byItself = await Promise.race([byHost.then(() => true), pass(15_000)])
@@ -112,7 +112,7 @@ const stories: readonly Story[] = [
     async tell(bed) {
       const { second: host, balancer, clients } = bed
       const from = now()
-      await host.server.end('SIGKILL')
+      await host.server.endBy('SIGKILL')
       await balancer.finds(host.name, false)
       const to = now()
       await clients.get(300, 'without it')

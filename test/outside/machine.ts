@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { offspring, pass, until } from '../harness/processes.js'
+import { lookAt, offspring, until } from '../harness/processes.js'
 
 const run = promisify(execFile)
 
@@ -37,15 +37,13 @@ export class Machine {
     const isSystemd = () => {
       if (this.#process.exitCode !== null) throw new Error('the tree does not boot')
       this.#systemd = first() ?? 0
-      return nameOf(this.#systemd) === 'systemd'
+      return lookAt(this.#systemd)?.name === 'systemd'
     }
     await until(isSystemd, 'systemd to be process 1')
-    const deadline = performance.now() + 60_000
     // It says "degraded" where a unit of the tree cannot run in namespaces.
-    while (!/running|degraded/.test(await this.try('systemctl', 'is-system-running'))) {
-      if (performance.now() > deadline) throw new Error('systemd does not come up')
-      await pass(100)
-    }
+    const isUp = async () =>
+      /running|degraded/.test(await this.try('systemctl', 'is-system-running'))
+    await until(isUp, 'systemd to come up', 60_000)
   }
 
   /** Runs a command in there, and returns what it prints. Throws if it fails. */
@@ -100,14 +98,6 @@ export class Machine {
       await exit
     }
     await until(() => remove(this.#group), 'the control groups to be empty')
-  }
-}
-
-function nameOf(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/comm`, 'latin1').trim()
-  } catch {
-    return ''
   }
 }
 

@@ -1,8 +1,7 @@
 /** Hosts in network namespaces, joined by a switch at which this process is too; and programs that run there. All end with it. */
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { until, within } from '../harness/processes.js'
+import { execFileSync } from 'node:child_process'
+import { Started } from '../harness/started.js'
 
 /** The addresses that examples/hosts has. */
 const addresses = {
@@ -41,36 +40,7 @@ export function plug(location: Location, isIn: boolean): void {
   ip('link', 'set', location, isIn ? 'up' : 'down')
 }
 
-export class Program {
-  readonly process: ChildProcess
-  /** Settles with its exit code. */
-  readonly ended: Promise<number | null>
-  /** Standard output and error. */
-  said = ''
-
-  constructor(location: Location, words: readonly string[], env: NodeJS.ProcessEnv = {}) {
-    // `ip` becomes that program, so the process has its pid.
-    this.process = spawn('ip', ['netns', 'exec', location, ...words], {
-      env: { PATH: process.env.PATH, ...env },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    })
-    this.ended = once(this.process, 'close').then(([code]) => code)
-    for (const stream of [this.process.stdout, this.process.stderr]) {
-      stream?.setEncoding('utf8').on('data', (text: string) => {
-        this.said += text
-      })
-    }
-  }
-
-  async says(what: string, times = 1): Promise<void> {
-    const enough = () => this.said.split(what).length > times
-    const runs = () => this.process.exitCode === null && this.process.signalCode === null
-    await until(() => enough() || !runs(), `'${what}', not:\n${this.said}`)
-    if (!enough()) throw new Error(`ended before it said '${what}':\n${this.said}`)
-  }
-
-  end(signal: NodeJS.Signals): Promise<number | null> {
-    this.process.kill(signal)
-    return within(this.ended, `the end by ${signal} of:\n${this.said}`, 60_000)
-  }
+/** Starts a program at a location. `ip` becomes that program, so the process has its pid. */
+export function startAt(location: Location, words: readonly string[], env = {}): Started {
+  return new Started(['ip', 'netns', 'exec', location, ...words], { env, patience: 60_000 })
 }

@@ -38,7 +38,7 @@ async function replace(old: Host, young: Host, clients: Clients): Promise<Outcom
   const begun = performance.now()
   await pass(seconds * 1_000)
   await heard
-  const ended = old.server.end('SIGTERM')
+  const ended = old.server.endBy('SIGTERM')
   let status = await probe(old)
   while (status === 200) status = await probe(old)
   if (status !== 503) throw new Error(`the probe of a pod that drains got ${status}`)

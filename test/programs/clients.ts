@@ -1,13 +1,13 @@
 /** Clients for the programs that `npm run programs` tries: each asks once, and fails if it is not served. */
 
 import { once } from 'node:events'
-import { Agent, get as getHttp, type IncomingMessage, request as requestHttp } from 'node:http'
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
-import { request as requestHttps, Agent as SecureAgent } from 'node:https'
-import { connect as connectTcp, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { connect as connectTls } from 'node:tls'
-import pTimeout from 'p-timeout'
+import { type Answer, Connection, type Request } from '../clients/http.js'
+import { connectTo, type Place } from '../clients/tcp.js'
+import { atPort, portOf } from '../harness/places.js'
+import { pass, within } from '../harness/processes.js'
 
 export type Protocol =
   | 'http'
@@ -29,11 +29,6 @@ export interface Client {
   ask(): Promise<void>
   end(): void
 }
-
-/** Where a program listens, as `http.request` takes it. */
-export type Place =
-  | { readonly host: string; readonly port: number }
-  | { readonly socketPath: string }
 
 /** What a client of HTTP/1 does with its connection. */
 export interface Habits {
@@ -58,6 +53,7 @@ const secondPartAfter = 10
 const part = 'x'.repeat(10_000)
 const host = '127.0.0.1'
 const anyCertificate = { rejectUnauthorized: false }
+const closing = { Connection: 'close' }
 
 /** `load` finds the packages of clients that Node.js does not have. */
 export function clientOf(
@@ -68,12 +64,9 @@ export function clientOf(
 ): Client {
   const { ask, end = () => {} } =
     protocol === 'http' || protocol === 'https'
-      ? http(protocol, place, habits)
-      : makers[protocol]('port' in place ? place.port : 0, load)
-  return {
-    ask: () => pTimeout(ask(), { milliseconds: patience, message: 'it was not answered in time' }),
-    end,
-  }
+      ? http({ ...place, secure: protocol === 'https' }, habits.keeps, habits.posts ? post : get)
+      : makers[protocol](portOf(place), load)
+  return { ask: () => within(ask(), 'an answer', patience), end }
 }
 
 interface Made {
@@ -84,24 +77,18 @@ interface Made {
 const makers: Readonly<
   Record<Exclude<Protocol, 'http' | 'https'>, (port: number, load: NodeJS.Require) => Made>
 > = {
-  graphql: (port) => ({
-    async ask() {
-      const headers = { 'Content-Type': 'application/json' }
-      const request = requestHttp({ host, port, path: '/graphql', method: 'POST', headers })
-      request.end(JSON.stringify({ query: '{ hello }' }))
-      check(await answerTo(request))
-    },
-  }),
+  graphql: (port) => http(atPort(port), true, query),
   http2: (port) => http2(`http://${host}:${port}`),
   'http2-secure': (port) => http2(`https://${host}:${port}`),
   events: (port) => ({
     async ask() {
-      const request = getHttp({ host, port, path: '/events', agent: false })
-      const [response] = (await once(request, 'response')) as [IncomingMessage]
-      const heard: string[] = []
+      const connection = new Connection(atPort(port))
+      let events = 0
       // The stream may end early, as its program likes, but it must begin.
-      for await (const event of response.setEncoding('utf8')) if (heard.push(event) > 5) break
-      check(heard.join(''))
+      const taking = () => (++events > 5 ? connection.leave() : undefined)
+      const answer = await connection.ask({ path: '/events', headers: closing, taking })
+      await connection.leave()
+      checkAnswer(answer.failed === 'left' ? { ...answer, failed: undefined } : answer)
     },
   }),
   ws: (port, load) => ({
@@ -168,34 +155,43 @@ const makers: Readonly<
       }
     },
   }),
-  tcp: (port) => ({ ask: () => greeted(connectTcp(port, host)) }),
-  tls: (port) => ({ ask: () => greeted(connectTls({ host, port, ...anyCertificate })) }),
+  tcp: (port) => ({ ask: () => greeted(connectTo(atPort(port))) }),
+  tls: (port) => ({ ask: () => greeted(connectTo({ ...atPort(port), secure: true })) }),
 }
 
-function http(protocol: 'http' | 'https', place: Place, { keeps, posts }: Habits): Made {
-  const isSecure = protocol === 'https'
-  const agent = isSecure
-    ? new SecureAgent({ keepAlive: keeps, ...anyCertificate })
-    : new Agent({ keepAlive: keeps })
-  const begin = isSecure ? requestHttps : requestHttp
-  const ask = async () => {
-    const headers = posts ? { 'Content-Type': 'text/plain' } : {}
-    const request = begin({ ...place, agent, headers, method: posts ? 'POST' : 'GET' })
-    const answer = answerTo(request)
-    if (posts) {
-      request.write(part)
-      setTimeout(() => request.end(part), secondPartAfter)
-    } else request.end()
-    check(await answer)
+function get(): Request {
+  return { path: '/' }
+}
+
+function post(): Request {
+  async function* body() {
+    yield part
+    await pass(secondPartAfter)
+    yield part
   }
-  return { ask, end: () => agent.destroy() }
+  return { path: '/', headers: { 'Content-Type': 'text/plain' }, body: body() }
 }
 
-async function answerTo(request: ReturnType<typeof getHttp>): Promise<string> {
-  const [response] = (await once(request, 'response')) as [IncomingMessage]
-  const body = await text(response)
-  if (response.statusCode !== 200) throw new Error(`${response.statusCode}: ${body.slice(0, 80)}`)
-  return body
+function query(): Request {
+  const headers = { 'Content-Type': 'application/json' }
+  return { path: '/graphql', headers, body: JSON.stringify({ query: '{ hello }' }) }
+}
+
+function http(place: Place, keeps: boolean, next: () => Request): Made {
+  let connection: Connection | undefined
+  const ask = async () => {
+    if (!keeps || !connection?.isKept) connection = new Connection(place)
+    const request = next()
+    const headers = { ...request.headers, ...(keeps ? {} : closing) }
+    checkAnswer(await connection.ask({ ...request, headers }))
+  }
+  return { ask, end: () => void connection?.leave() }
+}
+
+function checkAnswer({ failed, status, text }: Answer): void {
+  if (failed !== undefined) throw new Error(failed)
+  if (status !== 200) throw new Error(`${status}: ${text.slice(0, 80)}`)
+  check(text)
 }
 
 /** Every program says this somewhere in its answer. */

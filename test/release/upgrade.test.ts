@@ -2,6 +2,7 @@
 
 import { renameSync, symlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
+import { Connection } from '../clients/http.js'
 import { isAlive, until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
@@ -83,10 +84,10 @@ test('an app, its server and the command that steers it may have different relea
     const control = ['--control', deploy.path('control')]
     const args = ['--handler', deploy.handler, '--protocol', 'http', '--listen', '127.0.0.1:0']
     const run = new Run(t, [...args, ...control, '--kids', '1'], { program: commandOf(server) })
-    const { addresses } = await run.ready()
+    await run.ready()
+    const connection = new Connection(run.address())
     for (let request = 0; request < 3; request++) {
-      const response = await fetch(`http://${addresses[0]}/`)
-      t.equal(await response.text(), 'hello')
+      t.equal((await connection.ask({ path: '/' })).text, 'hello')
     }
     const ctl = new Run(t, ['ctl', 'kids', ...control], { program: commandOf(app) })
     t.equal(await ctl.end(t), 0)

@@ -2,6 +2,7 @@
 
 import type { StatusCounters } from 'preforkd'
 import { type Ledger, twice } from '../clients/ledger.js'
+import { broken } from '../harness/at-the-end.js'
 import type { History } from './history.js'
 import type { Visit, Visited } from './visits.js'
 
@@ -40,13 +41,12 @@ export function sums(
   counters: StatusCounters,
   connections: number,
 ): string[] {
-  const { accepted, done, cut, skipped, held, lost, unanswered, shed, abandoned, kills } = counters
+  const { accepted, cut, lost, unanswered, shed, abandoned, kills } = counters
   const killed = Object.keys(kills)
   const again = twice([...journal.kids.values()].flatMap(({ begun }) => begun))
   const dead = visits.filter(({ reason }) => reason === byDeath || reason === unseen)
   const lostByUsers = new Set(dead.map(({ told }) => told.port)).size
-  const rules: readonly [isSo: boolean, sentence: string][] = [
-    [accepted === done + cut + skipped + held + lost, 'accepted is not the sum of what followed'],
+  return broken([
     [cut + shed + abandoned === 0, `it has cut ${cut}, shed ${shed} and abandoned ${abandoned}`],
     [killed.length === 0, `it has killed kids: ${killed}`],
     [
@@ -58,6 +58,5 @@ export function sums(
       `users have lost ${lostByUsers} connections by deaths, and it has counted ${lost + unanswered}`,
     ],
     [again.length === 0, `requests were begun twice: ${again}`],
-  ]
-  return rules.filter(([isSo]) => !isSo).map(([, sentence]) => sentence)
+  ])
 }

@@ -1,11 +1,10 @@
 /** What a server of a built checkout says to its kids and to those who see to it, and what it takes from kids. */
 
-import { once } from 'node:events'
-import { request } from 'node:http'
-import { connect } from 'node:net'
-import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
+import { ask } from '../../clients/http.js'
+import { connectTo } from '../../clients/tcp.js'
+import { placeOf } from '../../harness/places.js'
 import { Run } from '../../harness/run.js'
 import { Deploy } from '../../process/deploy.js'
 import { commandOf } from '../releases.js'
@@ -21,41 +20,35 @@ export async function runningOf(t: Test, folder: string): Promise<string[]> {
   const args = ['--no-config', '--listen', 'web=127.0.0.1:0', '--control', control]
   const kids = ['--messages', 'on', '--kids', '1', '--kid', `'${process.execPath}' '${kid}'`]
   const server = new Run(t, [...args, ...kids], { program: commandOf(folder) })
-  const ask = async (method: 'GET' | 'POST', path: string) => {
-    const [response] = await once(request({ socketPath: control, path, method }).end(), 'response')
-    const answer = await text(response)
-    if (response.statusCode !== 200) throw new Error(`${method} ${path}: ${answer}`)
-    return answer
+  const answerTo = async (method: 'GET' | 'POST', path: string) => {
+    const { status, failed, text } = await ask(placeOf(`unix:${control}`), { method, path })
+    if (status !== 200 || failed) throw new Error(`${method} ${path}: ${failed ?? text}`)
+    return text
   }
   const kidDid = async (words: string) => {
     // The parent kills a kid for a line that it does not take.
     const { msg } = await server.logged(new RegExp(`^(kid ${words}|killed kid)`))
-    if (`${msg}`.startsWith('killed')) throw new Error(`${msg}`)
+    if (msg.startsWith('killed')) throw new Error(msg)
   }
-  const { addresses } = await server.ready()
-  const port = Number(addresses[0]?.split(':').at(-1))
-  const client = connect(port, '127.0.0.1').on('error', () => {})
+  await server.ready()
+  const client = connectTo(server.address()).on('error', () => {})
   for (const number of [1, 2]) {
     await kidDid(`${number} says: park`)
-    await ask('POST', '/reload')
+    await answerTo('POST', '/reload')
   }
   await kidDid('1 hears: unpark')
   await kidDid('3 hears: pressure')
   await kidDid('3 says: label .* last')
   const fields: string[] = []
   for (const path of [...places, ...asElsewhere]) {
-    fields.push(...fieldsOf(await ask('GET', path)).map((field) => `GET ${path}: ${field}`))
+    fields.push(...fieldsOf(await answerTo('GET', path)).map((field) => `GET ${path}: ${field}`))
   }
-  await ask('POST', '/resize?by=1')
+  await answerTo('POST', '/resize?by=1')
   await kidDid('3 hears: room')
-  await ask('POST', '/kids/3/signal?name=TERM')
+  await answerTo('POST', '/kids/3/signal?name=TERM')
   t.equal(await server.end(t), 0, 'exit code')
   client.destroy()
-  t.same(
-    server.log.filter(({ msg }) => /^killed kid \d+: protocol/.test(msg)),
-    [],
-    'the parent takes every line',
-  )
+  t.same(server.lines(/^killed kid \d+: protocol/), [], 'the parent takes every line')
   const said = server.log.filter(({ stream }) => stream === 'stdout')
   return [...fields, ...said.map(({ msg }) => msg.replaceAll(/\b[1-9]\d*/g, 'N'))]
 }
