@@ -28,33 +28,22 @@ t.test('what was done to a listener', async (t) => {
   }
 })
 
-t.test('a listener that listens again is looked at in the same turn', async (t) => {
-  const scene = Scene.ready()
-  scene.arrive()
-  scene.feed({ type: 'turn', depths: [-22] })
-  t.strictSame(scene.turn(), [], 'it rests')
-  t.match(scene.feed({ type: 'meddled', listener: 0, done: ['shut'], code: undefined }), [
-    { type: 'meddled', done: ['shut'] },
-  ])
-  t.strictSame(orders(scene.turn()), ['2 x 1'])
-  t.equal(scene.counters.meddled, 1)
-})
-
-t.test('one that cannot be put right goes on resting', async (t) => {
-  const scene = Scene.ready()
-  scene.arrive()
-  scene.feed({ type: 'turn', depths: [-22] })
-  t.match(
-    scene.feed({
-      type: 'meddled',
-      listener: 0,
-      done: ['shut'],
-      code: 'EADDRINUSE',
-    }),
-    [{ type: 'meddled', code: 'EADDRINUSE' }],
-  )
-  t.strictSame(scene.turn(), [])
-})
+t.test(
+  'a listener that listens again is looked at in the same turn; another goes on resting',
+  async (t) => {
+    for (const code of [undefined, 'EADDRINUSE']) {
+      const scene = Scene.ready()
+      scene.arrive()
+      scene.feed({ type: 'turn', depths: [-22] })
+      t.strictSame(scene.turn(), [], 'it rests')
+      const effects = scene.feed({ type: 'meddled', listener: 0, done: ['shut'], code })
+      t.match(effects, [{ type: 'meddled', done: ['shut'], code }])
+      if (code === undefined) t.strictSame(orders(scene.turn()), ['2 x 1'])
+      else t.strictSame(scene.turn(), [])
+      t.equal(scene.counters.meddled, 1)
+    }
+  },
+)
 
 t.test('at a listener that the server has closed nothing is told any more', async (t) => {
   const scene = Scene.ready()

@@ -1,11 +1,12 @@
 /** What happens to watches when the program ends around them: each case is a program of its own. */
 
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { openDescriptors, soon } from './observe.js'
+import { soon } from './observe.js'
 
-const before = openDescriptors()
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Begins every program: the addon, and a pipe that is readable. */
@@ -15,43 +16,21 @@ const preamble = `
   addon.writeText(writeFd, 'x')
 `
 
-interface Ended {
-  code: number | null
-  signal: NodeJS.Signals | null
-  out: string
-  err: string
-}
-
 /** Runs a program and waits until it, and whoever has its stdout, is gone. */
-function run(program: string): Promise<Ended> {
-  const started = spawn(process.execPath, ['--expose-gc', '-e', preamble + program], {
-    cwd: root,
-    // Without tap's hooks.
-    env: { ...process.env, NODE_OPTIONS: '' },
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
-  const ended: Ended = { code: null, signal: null, out: '', err: '' }
-  started.stdout.on('data', (bytes) => {
-    ended.out += bytes
-  })
-  started.stderr.on('data', (bytes) => {
-    ended.err += bytes
-  })
-  const closed = new Promise<Ended>((resolve, reject) => {
-    started.once('error', reject)
-    started.once('close', (code, signal) => resolve({ ...ended, code, signal }))
-  })
-  return soon(closed).finally(() => started.kill('SIGKILL'))
+function run(program: string): Promise<object> {
+  const args = ['--expose-gc', '-e', preamble + program]
+  const started = spawn(process.execPath, args, { cwd: root })
+  const ended = Promise.all([once(started, 'close'), text(started.stdout), text(started.stderr)])
+  return soon(ended)
+    .then(([[code, signal], out, err]) => ({ code, signal, out, err }))
+    .finally(() => started.kill('SIGKILL'))
 }
 
 const clean = { code: 0, signal: null, err: '' }
 
-t.test('a stopped watch does not keep the program alive', async (t) => {
-  t.match(await run(`addon.watchOpen(readFd, () => {})`), clean)
-})
-
-t.test('an unreferenced watch works but does not keep the program alive', async (t) => {
+t.test('neither a stopped watch nor an unreferenced one keeps the program alive', async (t) => {
   const ended = await run(`
+    addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, (status, events) => {
       addon.read(readFd, Buffer.alloc(9))
       console.log('called', status, events)
@@ -144,8 +123,4 @@ t.test('what is closed is freed, even before it has called', async (t) => {
     round()
   `)
   t.match(ended, { ...clean, out: '0\n' })
-})
-
-t.test('no descriptor is left open', async (t) => {
-  t.same(openDescriptors(), before)
 })

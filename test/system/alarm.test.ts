@@ -1,94 +1,56 @@
 /** The alarm: that it comes, once, and not after it was stopped; run with the other tests. */
 
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { Alarm } from '../../src/system/alarm.js'
-import { openDescriptors, turn, until } from './observe.js'
+import { hold } from '../harness/processes.js'
+import { leavesNothingOpen, someTurns, until } from './observe.js'
 
-const before = openDescriptors()
+leavesNothingOpen(t)
 const never = Number.POSITIVE_INFINITY
 const after = (milliseconds: number) => performance.now() + milliseconds
 
-function counting() {
-  const seen = { calls: 0 }
-  const alarm = new Alarm(() => {
-    seen.calls++
-  })
+function counting(t: Test) {
+  const rung: number[] = []
+  const alarm = new Alarm(() => void rung.push(performance.now()))
   t.teardown(() => alarm.close())
-  return { seen, alarm }
+  return { rung, alarm }
 }
 
-t.test('it comes once for each time that was set', async () => {
-  const { seen, alarm } = counting()
-  alarm.set(after(1))
-  await until(() => seen.calls === 1)
-  alarm.set(after(1))
-  await until(() => seen.calls === 2)
-  alarm.close()
+t.test('it comes once for the last time that was set, and not before', async (t) => {
+  const { rung, alarm } = counting(t)
+  const later = counting(t)
+  for (const times of [
+    [1],
+    [1],
+    [20],
+    [-5],
+    [0],
+    [60_000, 1],
+    [1, 60_000],
+    [1, never, never],
+    [1],
+  ]) {
+    const [start, last] = [performance.now(), times.at(-1) as number]
+    const comes = last < 60_000
+    for (const time of times) alarm.set(after(time))
+    if (comes) await until(() => rung.length > 0)
+    else {
+      later.alarm.set(after(20))
+      await until(() => later.rung.pop() !== undefined)
+    }
+    const inTime = rung.splice(0).map((at) => at - start >= last - 1)
+    t.strictSame(inTime, comes ? [true] : [], `set to ${times}`)
+  }
 })
 
-t.test('it does not come before its time', async (t) => {
-  const { seen, alarm } = counting()
-  const start = performance.now()
-  alarm.set(after(20))
-  await until(() => seen.calls === 1)
-  t.ok(performance.now() - start >= 19)
-  alarm.close()
-})
-
-t.test('what has passed already comes at once', async () => {
-  const { seen, alarm } = counting()
-  alarm.set(after(-5))
-  await until(() => seen.calls === 1)
+t.test('one that has rung and was stopped before its turn does not come', async (t) => {
+  const { rung, alarm } = counting(t)
   alarm.set(after(0))
-  await until(() => seen.calls === 2)
-  alarm.close()
-})
-
-t.test('set anew, it comes at the new time alone', async (t) => {
-  const { seen, alarm } = counting()
-  alarm.set(after(60_000))
-  alarm.set(after(1))
-  await until(() => seen.calls === 1)
-  alarm.set(after(1))
-  alarm.set(after(60_000))
-  const other = counting()
-  other.alarm.set(after(20))
-  await until(() => other.seen.calls === 1)
-  t.equal(seen.calls, 1)
-  alarm.close()
-  other.alarm.close()
-})
-
-t.test('one that was stopped does not come, and can be set again', async (t) => {
-  const { seen, alarm } = counting()
-  const other = counting()
-  alarm.set(after(1))
+  hold(5)
   alarm.set(never)
-  alarm.set(never)
-  other.alarm.set(after(20))
-  await until(() => other.seen.calls === 1)
-  t.equal(seen.calls, 0)
-  alarm.set(after(1))
-  await until(() => seen.calls === 1)
-  alarm.close()
-  other.alarm.close()
-})
-
-t.test('nor one that has rung and was stopped before its turn', async (t) => {
-  const { seen, alarm } = counting()
-  alarm.set(after(0))
-  const end = performance.now() + 5
-  while (performance.now() < end);
-  alarm.set(never)
-  for (let n = 0; n < 5; n++) await turn()
-  t.equal(seen.calls, 0)
-  alarm.close()
-})
-
-t.test('it may be closed twice, and leaves no descriptor', async (t) => {
-  const { alarm } = counting()
+  await someTurns()
+  t.strictSame(rung, [])
+  // It may be closed twice: the end of the test closes it again.
   alarm.set(after(60_000))
   alarm.close()
-  alarm.close()
-  t.same(openDescriptors(), before)
 })

@@ -27,31 +27,47 @@ import { errnoName, negated, orThrow } from '../../src/system/errno.js'
 import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
 import { until } from '../harness/processes.js'
-import { flagsOf, openDescriptors, shortDirectory } from './observe.js'
+import { flagsOf, leavesNothingOpen, shortDirectory } from './observe.js'
+import { pipe } from './sockets.js'
 
-const before = openDescriptors()
+leavesNothingOpen(t)
 
-t.test('a pipe is close-on-exec and blocking at both ends', async (t) => {
-  const { readFd, writeFd } = openPipe()
-  t.same(flagsOf(readFd), { nonBlocking: false, closeOnExec: true })
-  t.same(flagsOf(writeFd), { nonBlocking: false, closeOnExec: true })
-  close(readFd)
-  close(writeFd)
-})
+t.test(
+  'a pipe is close-on-exec and blocking at both ends, until it is told otherwise',
+  async (t) => {
+    const { readFd, writeFd } = pipe(t)
+    t.same(flagsOf(readFd), { nonBlocking: false, closeOnExec: true })
+    t.same(flagsOf(writeFd), { nonBlocking: false, closeOnExec: true })
+    for (const nonBlocking of [false, true, true, false]) {
+      setNonBlocking(readFd, nonBlocking)
+      t.equal(isNonBlocking(readFd), nonBlocking)
+      t.equal(flagsOf(readFd).nonBlocking, nonBlocking)
+      if (nonBlocking) t.equal(read(readFd, Buffer.alloc(1)), negated('EAGAIN'))
+    }
+  },
+)
 
-t.test('what is written is read, and the end of file is 0', async (t) => {
-  const { readFd, writeFd } = openPipe()
-  const buffer = Buffer.alloc(64)
-  t.equal(writeText(writeFd, 'idle 1\n'), 7)
-  t.equal(write(writeFd, Buffer.from('done 1 1\n')), 9)
-  t.equal(write(writeFd, Buffer.from('label'), 3), 3)
-  t.equal(write(writeFd, Buffer.from('el'), 9), 2)
-  t.equal(read(readFd, buffer), 21)
-  t.equal(buffer.toString('latin1', 0, 21), 'idle 1\ndone 1 1\nlabel')
-  close(writeFd)
-  t.equal(read(readFd, buffer), 0)
-  close(readFd)
-})
+t.test(
+  'what is written to a pipe, guarded or not, is read, and the end of file is 0',
+  async (t) => {
+    const pipes = [openPipe(), openGuardedPipe('readFd'), openGuardedPipe('writeFd')]
+    for (const { readFd, writeFd } of pipes) {
+      const buffer = Buffer.alloc(2_000)
+      t.equal(writeText(writeFd, 'idle 1\n'), 7)
+      t.equal(write(writeFd, Buffer.from('done 1 1\n')), 9)
+      t.equal(write(writeFd, Buffer.from('label'), 3), 3)
+      t.equal(write(writeFd, Buffer.from('el'), 9), 2)
+      t.equal(buffer.toString('latin1', 0, read(readFd, buffer)), 'idle 1\ndone 1 1\nlabel')
+      t.equal(writeText(writeFd, 'x'.repeat(512)), 512)
+      t.equal(writeText(writeFd, 'x'.repeat(513)), negated('EMSGSIZE'))
+      t.equal(writeText(writeFd, 'x'.repeat(5000)), negated('EMSGSIZE'))
+      t.equal(read(readFd, buffer), 512, 'a longer text is refused whole')
+      close(writeFd)
+      t.equal(read(readFd, buffer), 0)
+      close(readFd)
+    }
+  },
+)
 
 t.test('what is peeked at can still be read, and nobody waits for it', async (t) => {
   const [fd, other] = openSocketPair()
@@ -65,19 +81,6 @@ t.test('what is peeked at can still be read, and nobody waits for it', async (t)
   t.equal(peek(fd, buffer), 0)
   close(fd)
   t.equal(peek(-1, buffer), 0)
-})
-
-t.test('O_NONBLOCK is set and cleared, and an empty pipe says EAGAIN', async (t) => {
-  const { readFd, writeFd } = openPipe()
-  t.equal(isNonBlocking(readFd), false)
-  setNonBlocking(readFd, true)
-  setNonBlocking(readFd, true)
-  t.equal(flagsOf(readFd).nonBlocking, true)
-  t.equal(read(readFd, Buffer.alloc(1)), negated('EAGAIN'))
-  setNonBlocking(readFd, false)
-  t.equal(isNonBlocking(readFd), false)
-  close(readFd)
-  close(writeFd)
 })
 
 t.test('a full pipe says EAGAIN and takes no part of a text', async (t) => {
@@ -100,17 +103,7 @@ t.test('a full pipe says EAGAIN and takes no part of a text', async (t) => {
   close(writeFd)
 })
 
-t.test('a text of 512 bytes is written and a longer one refused whole', async (t) => {
-  const { readFd, writeFd } = openPipe()
-  t.equal(writeText(writeFd, 'x'.repeat(512)), 512)
-  t.equal(writeText(writeFd, 'x'.repeat(513)), negated('EMSGSIZE'))
-  t.equal(writeText(writeFd, 'x'.repeat(5000)), negated('EMSGSIZE'))
-  t.equal(read(readFd, Buffer.alloc(2000)), 512)
-  close(readFd)
-  close(writeFd)
-})
-
-t.test('setCloseOnExec and shutdownWrite do, or say what went wrong', async (t) => {
+t.test('setCloseOnExec, shutdownWrite and close do, or say what went wrong', async (t) => {
   const { readFd, writeFd } = openPipe()
   setCloseOnExec(readFd)
   t.equal(flagsOf(readFd).closeOnExec, true)
@@ -120,12 +113,6 @@ t.test('setCloseOnExec and shutdownWrite do, or say what went wrong', async (t) 
   t.throws(() => setCloseOnExec(readFd), { code: 'EBADF' })
   t.throws(() => setNonBlocking(readFd, true), { code: 'EBADF' })
   t.throws(() => isNonBlocking(readFd), { code: 'EBADF' })
-})
-
-t.test('closing twice is a defect and throws', async (t) => {
-  const { readFd, writeFd } = openPipe()
-  close(readFd)
-  close(writeFd)
   t.throws(() => close(readFd), {
     code: 'EBADF',
     message: `close failed with EBADF (descriptor ${readFd})`,
@@ -208,29 +195,14 @@ t.test('Windows is refused in one sentence', async (t) => {
   })
 })
 
-t.test('no descriptor is left open', async (t) => {
-  t.same(openDescriptors(), before)
-})
-
 /** Whether this kernel lets a socket refuse descriptors (Linux 6.16). */
 function hasGuard(): boolean {
-  const pipe = openGuardedPipe('readFd')
-  const isSocket = fstatSync(pipe.readFd).isSocket()
-  close(pipe.readFd)
-  close(pipe.writeFd)
+  const { readFd, writeFd } = openGuardedPipe('readFd')
+  const isSocket = fstatSync(readFd).isSocket()
+  close(readFd)
+  close(writeFd)
   return isSocket
 }
-
-t.test('a guarded pipe carries bytes both ways round', async (t) => {
-  for (const ours of ['readFd', 'writeFd'] as const) {
-    const { readFd, writeFd } = openGuardedPipe(ours)
-    t.equal(writeText(writeFd, 'hello'), 5)
-    t.equal(read(readFd, Buffer.alloc(9)), 5)
-    close(writeFd)
-    t.equal(read(readFd, Buffer.alloc(9)), 0, 'and ends')
-    close(readFd)
-  }
-})
 
 const skip = hasGuard() ? false : 'this kernel has only pipes'
 t.test('nobody can hold up who reads a guarded pipe, nor send descriptors', { skip }, async (t) => {

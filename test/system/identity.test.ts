@@ -1,7 +1,6 @@
 /** Whom kids run as, decided from made-up accounts: names, numbers, groups, and every refusal. */
 
 import { test } from 'tap'
-import { UsageError } from '../../src/errors.js'
 import type { Accounts } from '../../src/system/processes/accounts.js'
 import {
   type IdentityOptions,
@@ -9,6 +8,7 @@ import {
   identityWarning,
   lookUpIdentity,
 } from '../../src/system/processes/identity.js'
+import { refusal } from '../options/refusal.js'
 
 const passwd = `root:x:0:0:root:/root:/bin/bash
 toor:x:0:0:another root:/root:/bin/sh
@@ -138,13 +138,10 @@ for (const [options, uid, sentence] of [
   [{ user: 'www', group: 'adm' }, 33, /^group "adm" is not the group of who started preforkd/],
 ] as const) {
   test(`uid ${uid} is refused ${JSON.stringify(options)}`, async (t) => {
-    try {
-      look(options, uid)
-      t.fail('it was not')
-    } catch (error) {
-      t.ok(error instanceof UsageError)
-      t.match((error as Error).message, sentence)
-    }
+    t.match(
+      refusal(() => look(options, uid)),
+      sentence,
+    )
   })
 }
 

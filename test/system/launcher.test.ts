@@ -1,24 +1,22 @@
 /** The launcher itself, without a server: what it gives a program, in which order, and what it says when it cannot. */
 
 import { spawnSync } from 'node:child_process'
-import { closeSync, copyFileSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { closeSync, copyFileSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { wordsOf } from '../../src/system/processes/launcher.js'
 import { can, isLinux, launch, launcher, notAsRoot, somebody } from './launching.js'
+import { shortDirectory } from './observe.js'
 
 /** Prints a shell's own descriptors; that of the directory is not open any more when it is asked for. */
 const script = 'for fd in /dev/fd/*; do test -e "$fd" && basename "$fd"; done'
 const listDescriptors = ['sh', '-c', script]
 
-test('a program is run with its arguments, as they are', async (t) => {
+test('a program gets its arguments as they are, and its exit code and output are passed on', async (t) => {
   const args = ['-n', '--', '', 'a b', '$HOME', "it's"]
-  t.match(launch({}, ['printf', '<%s>', ...args]), {
-    code: 0,
-    out: args.map((each) => `<${each}>`).join(''),
-    said: '',
-  })
+  const script = 'printf "<%s>" "$@"; echo err >&2; exit 7'
+  const { code, out, said } = launch({}, ['sh', '-c', script, 'sh', ...args])
+  t.strictSame([code, out, said], [7, args.map((each) => `<${each}>`).join(''), 'err\n'])
 })
 
 test('a line for the shell may begin with exec or with variables, and the program has its pid', async (t) => {
@@ -27,14 +25,6 @@ test('a line for the shell may begin with exec or with variables, and the progra
     const value = /A="?([\d ]+)\b/.exec(before)?.[1] ?? ''
     t.equal(launch({}, [program, ...args]).out, `${process.pid}<${value}>\n`, before)
   }
-})
-
-test('its exit code and its output are those of the program', async (t) => {
-  t.match(launch({}, ['sh', '-c', 'echo out; echo err >&2; exit 7']), {
-    code: 7,
-    out: 'out\n',
-    said: 'err\n',
-  })
 })
 
 /** Descriptors from 3 on that a careless parent has open. */
@@ -105,16 +95,14 @@ test('user and groups are changed for good', { skip: notAsRoot }, async (t) => {
 })
 
 test('the directory is entered as the user', { skip: notAsRoot }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true }))
+  const directory = shortDirectory(t)
   const { code, said } = launch({ chdir: directory, identity: somebody }, ['true'])
   t.equal(code, 126)
   t.equal(said, `preforkd kid: cannot enter the directory ${directory}: Permission denied\n`)
 })
 
 test('a file that the user may not read is named', { skip: notAsRoot }, async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true }))
+  const directory = shortDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '')
   const missing = launch({ reads: ['/', '/no-such-file'], identity: somebody }, ['true'])
@@ -134,8 +122,7 @@ test('a user without a change is still denied new privileges', { skip: !isLinux 
 })
 
 test('where it cannot, it says one sentence and starts nothing', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true }))
+  const directory = shortDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '', { mode: 0o644 })
   for (const [how, program, code, sentence] of [

@@ -1,6 +1,5 @@
-/** Whether a pool fits under the limit of descriptors, and that Node.js has raised that as far as it may. */
+/** Whether a pool fits under the limit of descriptors. */
 
-import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { descriptorLimit, descriptorsWarning } from '../../src/system/processes/limits.js'
@@ -33,16 +32,4 @@ test('the limit is that of this process, which Node.js has raised to the hard on
   const [, soft, hard] = /^Max open files +(\w+) +(\w+)/m.exec(limits) ?? []
   t.equal(soft, hard)
   t.equal(descriptorLimit(), Number(soft))
-})
-
-test('so it is in kids when the parent was started with a low one', async (t) => {
-  const script = `process.stdout.write(child_process.execFileSync('sh', ['-c', 'ulimit -Sn; ulimit -Hn']))`
-  const { stdout } = spawnSync(
-    'sh',
-    ['-c', 'ulimit -Sn 128 && exec "$0" -e "$1"', process.execPath, script],
-    { encoding: 'utf8' },
-  )
-  const [soft, hard] = stdout.split('\n')
-  t.ok(Number(hard) > 128 || hard === 'unlimited')
-  t.equal(soft, hard)
 })

@@ -12,20 +12,29 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import t, { type Test } from 'tap'
 import { ListenError, UsageError } from '../../src/errors.js'
 import { formatListenAddress } from '../../src/options/listen-address.js'
 import { binding } from '../../src/system/binding.js'
-import { accept, close } from '../../src/system/descriptors.js'
+import { close } from '../../src/system/descriptors.js'
 import { closeListener, waiting } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/new-listener.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
-import { client, hangUp, openDescriptors, shortDirectory, soon, until } from './observe.js'
+import {
+  client,
+  hangUp,
+  leavesNothingOpen,
+  openDescriptors,
+  shortDirectory,
+  soon,
+  until,
+} from './observe.js'
+import { listening, queued } from './sockets.js'
 
-const before = openDescriptors()
+leavesNothingOpen(t)
+const skip = process.getuid?.() !== 0 && 'needs root'
 
 function at(path: string, mode?: number) {
   const address = { kind: 'unix', name: 'local', path } as const
@@ -46,64 +55,57 @@ async function refusal(
   owner: { user?: string } = {},
 ): Promise<void> {
   const before = openDescriptors()
-  const error: unknown = await openListener({ ...at(path), ...owner }, 8).then(
-    () => undefined,
-    (error: unknown) => error,
-  )
+  const error = await openListener({ ...at(path), ...owner }, 8).catch((error) => error)
   t.type(error, ListenError)
-  t.match((error as Error).message, sentence)
-  t.ok((error as Error).message.startsWith(`cannot listen on unix:${path}: `))
-  // A server in this process has to see first that the question has hung up.
+  t.match(error.message, sentence)
+  t.ok(error.message.startsWith(`cannot listen on unix:${path}: `))
   await until(() => isDeepStrictEqual(openDescriptors(), before))
 }
 
-t.test('a connection arrives, waiting says 1, and closing removes the path', async (t) => {
-  const path = join(shortDirectory(t), 's')
-  const listener = await openListener(at(path), 8)
-  t.equal(listener.depthKnown, false)
-  t.equal(formatListenAddress(listener.address), `unix:${path}`)
-  t.equal(describeDescriptor(listener.fd), `unix:${path}`)
-  t.same(binding.getSocketName(listener.fd), { family: 'unix', host: '', port: 0, path })
-  t.equal(waiting(listener), 0)
-  const socket = await client({ path })
-  await until(() => waiting(listener) === 1)
-  const fd = accept(listener.fd)
-  t.same(binding.getPeerName(fd), { family: 'unix', host: '', port: 0, path: '' })
-  close(fd)
-  await hangUp(socket)
-  closeListener(listener)
-  t.notOk(existsSync(path))
-})
+t.test(
+  'a stale socket is replaced, a connection arrives, and closing removes the path',
+  async (t) => {
+    // As long as a path may be.
+    const path = `${shortDirectory(t)}/`.padEnd(107, 'x')
+    await refusal(t, `${path}x`, /its 108 bytes are more than the 107 .*choose a shorter/)
+    leaveStale(path)
+    const listener = await openListener(at(path), 8)
+    t.equal(listener.depthKnown, false)
+    t.equal(formatListenAddress(listener.address), `unix:${path}`)
+    t.equal(describeDescriptor(listener.fd), `unix:${path}`)
+    t.same(binding.getSocketName(listener.fd), { family: 'unix', host: '', port: 0, path })
+    t.equal(waiting(listener), 0)
+    await queued(t, listener)
+    closeListener(listener)
+    t.notOk(existsSync(path))
+  },
+)
 
 t.test('the mode is applied, whatever the umask, which stays', async (t) => {
   const umask = process.umask(0o077)
   t.teardown(() => process.umask(umask))
   for (const mode of [0o600, 0o660, 0o666]) {
     const path = join(shortDirectory(t), 's')
-    const listener = await openListener(at(path, mode), 8)
+    await listening(t, at(path, mode))
     t.equal(statSync(path).mode & 0o777, mode)
-    closeListener(listener)
   }
   t.equal(process.umask(), 0o077)
 })
 
-t.test('the owner is applied, by name or by number, beside the mode', async (t) => {
-  if (process.getuid?.() !== 0) {
-    t.comment('skipped: only root may give files away')
-    return
-  }
-  const users = readFileSync('/etc/passwd', 'latin1').split('\n')
-  const [user = '', , uid] =
-    users.map((line) => line.split(':')).find((f) => Number(f[2]) > 0) ?? []
-  const groups = readFileSync('/etc/group', 'latin1').split('\n')
-  const [group = '', , gid] =
-    groups.map((line) => line.split(':')).find((f) => Number(f[2]) > 0) ?? []
+/** Name and number of the first account in a file that is not root. */
+function firstIn(file: string): [name: string, id: number] {
+  const [, name = '', id] = /^([^:\n]+):[^:]*:([1-9]\d*):/m.exec(readFileSync(file, 'latin1')) ?? []
+  return [name, Number(id)]
+}
+
+t.test('the owner is applied, by name or by number, beside the mode', { skip }, async (t) => {
+  const [[user, uid], [group, gid]] = [firstIn('/etc/passwd'), firstIn('/etc/group')]
   for (const [owner, expected] of [
-    [{ user }, { uid: Number(uid), gid: 0 }],
-    [{ group }, { uid: 0, gid: Number(gid) }],
+    [{ user }, { uid, gid: 0 }],
+    [{ group }, { uid: 0, gid }],
     [
       { user, group },
-      { uid: Number(uid), gid: Number(gid) },
+      { uid, gid },
     ],
     [
       { user: '54321', group: '54322' },
@@ -111,73 +113,44 @@ t.test('the owner is applied, by name or by number, beside the mode', async (t) 
     ],
   ] as const) {
     const path = join(shortDirectory(t), 's')
-    const listener = await openListener({ ...at(path, 0o640), ...owner }, 8)
+    await listening(t, { ...at(path, 0o640), ...owner })
     const { uid, gid, mode } = statSync(path)
     t.same({ uid, gid, mode: mode & 0o777 }, { ...expected, mode: 0o640 })
-    closeListener(listener)
   }
 })
 
 t.test('an owner that does not exist is refused before anything is opened', async (t) => {
   const path = join(shortDirectory(t), 's')
-  const none = 'no-such-name-here'
-  for (const [owner, sentence] of [
-    [{ user: none }, `listen unix:${path} has the user ${none}, which this system does not know`],
-    [{ group: none }, `listen unix:${path} has the group ${none}, which this system does not know`],
-    [
-      { user: '4294967295' },
-      `listen unix:${path} has the user 4294967295, which this system does not know`,
-    ],
+  for (const [which, name] of [
+    ['user', 'no-such-name-here'],
+    ['group', 'no-such-name-here'],
+    ['user', '4294967295'],
   ] as const) {
-    const error: unknown = await openListener({ ...at(path), ...owner }, 8).catch((e) => e)
-    t.type(error, UsageError)
-    t.equal((error as Error).message, sentence)
+    const sentence = `listen unix:${path} has the ${which} ${name}, which this system does not know`
+    await t.rejects(openListener({ ...at(path), [which]: name }, 8), new UsageError(sentence))
   }
   t.notOk(existsSync(path))
 })
 
-t.test('who may not give a file away is told so, and no file is left', async (t) => {
+t.test('who may not give a file away is told so, and no file is left', { skip }, async (t) => {
   const path = join(shortDirectory(t), 's')
-  const seteuid = process.seteuid?.bind(process)
-  if (process.getuid?.() !== 0 || seteuid === undefined) {
-    t.comment('skipped: only root can be somebody else for a while')
-    return
-  }
   chmodSync(dirname(path), 0o777)
-  seteuid(54_321)
+  process.seteuid?.(54_321)
   try {
     await refusal(t, path, /only root may give its file away; start as root, /, { user: '1' })
   } finally {
-    seteuid(0)
+    process.seteuid?.(0)
   }
   t.notOk(existsSync(path))
 })
 
-t.test('a stale socket is replaced', async (t) => {
-  const path = join(shortDirectory(t), 's')
-  leaveStale(path)
-  const listener = await openListener(at(path), 8)
-  await hangUp(await client({ path }))
-  closeListener(listener)
-  t.notOk(existsSync(path))
-})
-
-t.test('a path in use by a running server is refused, and the server goes on', async (t) => {
-  const path = join(shortDirectory(t), 's')
-  const server = createServer((socket) => socket.on('error', () => {}).end())
-  await new Promise<void>((resolve) => server.listen(path, resolve))
-  await refusal(t, path, /already in use by a running server; /)
-  await hangUp(await client({ path }))
-  await soon(new Promise((resolve) => server.close(resolve)))
-})
-
-t.test('a server whose queue is full is running all the same', async (t) => {
-  const path = join(shortDirectory(t), 's')
-  const listener = await openListener(at(path), 0)
-  const queued = await client({ path })
-  await refusal(t, path, /already in use by a running server; /)
-  await hangUp(queued)
-  closeListener(listener)
+t.test('a path in use by a running server is refused, also if its queue is full', async (t) => {
+  for (const backlog of [8, 0]) {
+    const path = join(shortDirectory(t), 's')
+    await queued(t, await listening(t, at(path), backlog))
+    await refusal(t, path, /already in use by a running server; /)
+    if (backlog > 0) await hangUp(await client({ path }))
+  }
 })
 
 t.test('what is not a socket is never removed', async (t) => {
@@ -203,22 +176,7 @@ t.test('each other failure is one sentence with the path and a remedy', async (t
   writeFileSync(join(directory, 'file'), '')
   await refusal(t, join(directory, 'none', 's'), /its directory does not exist; create it/)
   await refusal(t, join(directory, 'file', 's'), /not a directory; /)
-  await refusal(
-    t,
-    join(directory, 'x'.repeat(108)),
-    /bytes are more than the 107 .*choose a shorter/,
-  )
   t.same(readdirSync(directory), ['file'])
-})
-
-t.test('a path of exactly the longest length is taken', async (t) => {
-  const directory = shortDirectory(t)
-  const path = join(directory, 'x'.repeat(107 - directory.length - 1))
-  t.equal(path.length, 107)
-  const listener = await openListener(at(path), 8)
-  t.match(binding.getSocketName(listener.fd), { path })
-  closeListener(listener)
-  await refusal(t, `${path}x`, /its 108 bytes/)
 })
 
 t.test('a failure after bind leaves no file', async (t) => {
@@ -272,7 +230,3 @@ t.test(
     }
   },
 )
-
-t.test('no descriptor is left open', async (t) => {
-  t.same(openDescriptors(), before)
-})

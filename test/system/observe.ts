@@ -1,6 +1,7 @@
 /** What the tests of src/system look at: descriptors, their flags, the loop's handles; and bounded waiting. */
 
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs'
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,19 +9,19 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Test } from 'tap'
 import { fairNow } from '../harness/fair-time.js'
-import { patience, within } from '../harness/processes.js'
+import { descriptorsOf, patience, within } from '../harness/processes.js'
 
-/** The open descriptors of this process and what they are, without the one that reads the directory. */
-export function openDescriptors(): string[] {
-  const found: string[] = []
-  for (const fd of readdirSync('/proc/self/fd')) {
-    try {
-      found.push(`${fd} -> ${readlinkSync(`/proc/self/fd/${fd}`)}`)
-    } catch {
-      // That was the directory's own.
-    }
-  }
-  return found
+/** The open descriptors of this process and what they are. */
+export const openDescriptors = () => descriptorsOf()
+
+/** Fails if other descriptors are open after the tests of a file than now. The file must have its process to itself. */
+export function leavesNothingOpen(t: Pick<Test, 'teardown'>): void {
+  const before = openDescriptors()
+  t.teardown(async () => {
+    // What stays open is named below.
+    await until(() => openDescriptors().length <= before.length).catch(() => {})
+    assert.deepEqual(openDescriptors(), before)
+  })
 }
 
 /** The flags of a descriptor as the kernel shows them. */
@@ -40,14 +41,6 @@ setFlagsFromString('--expose-gc')
 /** Collects all garbage. */
 export const collect: () => void = runInNewContext('gc')
 
-/** Collects garbage, and gives finalizers and close callbacks a turn of the loop, until `done`. */
-export async function collectUntil(done: () => boolean): Promise<void> {
-  await until(() => {
-    collect()
-    return done()
-  })
-}
-
 /** Resolves once `done`, asked in every turn of the loop; rejects when it takes too long. */
 export async function until(done: () => boolean): Promise<void> {
   const begun = fairNow()
@@ -60,6 +53,11 @@ export async function until(done: () => boolean): Promise<void> {
 /** One turn of the event loop. */
 export function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
+}
+
+/** Enough turns for an event to have come, had there been one. */
+export async function someTurns(): Promise<void> {
+  for (let n = 0; n < 5; n++) await turn()
 }
 
 /** The promise, bounded. */

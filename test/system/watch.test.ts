@@ -1,89 +1,63 @@
 /** The readability watch: when it calls, when it no longer does, and that it lets go. */
 
 import { createServer } from 'node:net'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { close, openPipe, read, writeText } from '../../src/system/descriptors.js'
 import { negated } from '../../src/system/errno.js'
 import { Watch } from '../../src/system/watch.js'
-import { collectUntil, openDescriptors, pollHandles, soon, turn, until } from './observe.js'
+import {
+  collect,
+  leavesNothingOpen,
+  openDescriptors,
+  pollHandles,
+  someTurns,
+  soon,
+  until,
+} from './observe.js'
+import { pipe } from './sockets.js'
 
 const before = openDescriptors()
+leavesNothingOpen(t)
 const handlesBefore = pollHandles()
 const buffer = Buffer.alloc(64)
 
 /** A pipe with a watch on its reading end that counts its calls. */
-function watched() {
-  const { readFd, writeFd } = openPipe()
-  const seen = { calls: 0, readFd, writeFd }
-  const watch = new Watch(readFd, () => {
+function watched(t: Test, then = () => {}) {
+  const ends = pipe(t)
+  const seen = { calls: 0 }
+  const watch = new Watch(ends.readFd, () => {
     seen.calls++
+    then()
   })
-  const end = () => {
-    watch.close()
-    close(readFd)
-    close(writeFd)
-  }
-  return { seen, watch, readFd, writeFd, end }
+  t.teardown(() => watch.close())
+  return { seen, watch, ...ends }
 }
 
-/** Enough turns for an event to have come, had there been one. */
-async function someTurns(): Promise<void> {
-  for (let n = 0; n < 5; n++) await turn()
-}
-
-t.test('it calls while there is something to read, and no longer', async (t) => {
-  const { seen, watch, readFd, writeFd, end } = watched()
-  watch.start()
-  await someTurns()
-  t.equal(seen.calls, 0)
-  writeText(writeFd, 'idle 1\n')
-  await until(() => seen.calls >= 3)
-  read(readFd, buffer)
-  await turn()
-  const { calls } = seen
-  await someTurns()
-  t.equal(seen.calls, calls)
-  end()
-})
-
-t.test('a stopped watch is silent, and start takes up again', async (t) => {
-  const { seen, watch, writeFd, end } = watched()
-  writeText(writeFd, 'idle 1\n')
-  await someTurns()
-  t.equal(seen.calls, 0)
-  t.equal(watch.started, false)
-  watch.start()
-  t.equal(watch.started, true)
-  await until(() => seen.calls > 0)
-  watch.stop()
-  const { calls } = seen
-  await someTurns()
-  t.equal(seen.calls, calls)
-  watch.start()
-  await until(() => seen.calls > calls)
-  end()
-})
-
-t.test('start, stop and close may be repeated, and close is for good', async (t) => {
-  const { seen, watch, writeFd, end } = watched()
-  writeText(writeFd, 'idle 1\n')
-  watch.stop()
-  watch.start()
-  watch.start()
-  watch.stop()
-  watch.stop()
-  watch.start()
-  watch.close()
-  watch.close()
-  watch.start()
-  watch.stop()
-  watch.unref()
-  watch.ref()
-  t.equal(watch.started, false)
-  await someTurns()
-  t.equal(seen.calls, 0)
-  end()
-})
+t.test(
+  'it calls while it is started and there is something to read, until it is closed',
+  async (t) => {
+    const { seen, watch, readFd, writeFd } = watched(t)
+    for (const [words, started, calls] of [
+      ['write', false, false],
+      ['start', true, true],
+      ['read', true, false],
+      ['write', true, true],
+      ['stop', false, false],
+      ['stop start start', true, true],
+      ['stop stop start close close start stop unref ref', false, false],
+    ] as const) {
+      seen.calls = 0
+      for (const word of words.split(' ')) {
+        if (word === 'write') writeText(writeFd, 'idle 1\n')
+        else if (word === 'read') read(readFd, buffer)
+        else watch[word as 'start' | 'stop' | 'close' | 'ref' | 'unref']()
+      }
+      t.equal(watch.started, started, words)
+      await (calls ? until(() => seen.calls >= 3) : someTurns())
+      t.equal(seen.calls > 0, calls, words)
+    }
+  },
+)
 
 t.test('it may be closed inside its own callback, and its descriptor too', async (t) => {
   const { readFd, writeFd } = openPipe()
@@ -102,24 +76,15 @@ t.test('it may be closed inside its own callback, and its descriptor too', async
 })
 
 t.test('one watch may close another that is ready in the same turn', async (t) => {
-  const calls: string[] = []
-  const pipes = [openPipe(), openPipe()]
-  const watches = pipes.map(
-    ({ readFd }, index) =>
-      new Watch(readFd, () => {
-        calls.push(`${index}`)
-        for (const watch of watches) watch.close()
-      }),
-  )
-  for (const watch of watches) watch.start()
-  for (const { writeFd } of pipes) writeText(writeFd, 'idle 1\n')
-  await until(() => calls.length > 0)
-  await someTurns()
-  t.equal(calls.length, 1)
-  for (const { readFd, writeFd } of pipes) {
-    close(readFd)
-    close(writeFd)
+  const closeAll = () => {
+    for (const { watch } of all) watch.close()
   }
+  const all = [watched(t, closeAll), watched(t, closeAll)]
+  for (const { watch } of all) watch.start()
+  for (const { writeFd } of all) writeText(writeFd, 'idle 1\n')
+  await until(() => all.some(({ seen }) => seen.calls > 0))
+  await someTurns()
+  t.strictSame(all.map(({ seen }) => seen.calls).sort(), [0, 1])
 })
 
 t.test('an error state is told once, and the watch has stopped', async (t) => {
@@ -138,7 +103,7 @@ t.test('an error state is told once, and the watch has stopped', async (t) => {
 })
 
 t.test('what cannot be watched throws, and leaves no handle', async (t) => {
-  const handles = pollHandles()
+  await until(() => pollHandles() === handlesBefore)
   t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
   await soon(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
@@ -148,11 +113,11 @@ t.test('what cannot be watched throws, and leaves no handle', async (t) => {
   t.equal(listening.length, 1)
   t.throws(() => new Watch(Number.parseInt(listening[0] ?? '', 10), () => {}), { code: 'EEXIST' })
   await soon(new Promise((resolve) => server.close(resolve)))
-  t.equal(pollHandles(), handles)
+  t.equal(pollHandles(), handlesBefore)
 })
 
 t.test('of two watches on a descriptor only one can be started', async (t) => {
-  const { readFd, watch, end } = watched()
+  const { readFd, watch } = watched(t)
   const second = new Watch(readFd, () => {})
   watch.start()
   t.throws(() => second.start(), { code: 'EEXIST' })
@@ -160,13 +125,10 @@ t.test('of two watches on a descriptor only one can be started', async (t) => {
   watch.stop()
   second.start()
   second.close()
-  end()
 })
 
 t.test('a closed watch gives back its handle and its closure', async (t) => {
-  const handles = handlesBefore
-  await until(() => pollHandles() === handles)
-  const { readFd, writeFd } = openPipe()
+  const { readFd } = pipe(t)
   const refs: WeakRef<object>[] = []
   // A function of its own: the frame of this one would keep the last of them.
   const openAndClose = () => {
@@ -177,14 +139,9 @@ t.test('a closed watch gives back its handle and its closure', async (t) => {
     watch.close()
   }
   for (let n = 0; n < 100; n++) openAndClose()
-  await until(() => pollHandles() === handles)
-  await collectUntil(() => refs.every((ref) => ref.deref() === undefined))
-  t.pass('all are gone')
-  close(readFd)
-  close(writeFd)
-})
-
-t.test('no descriptor and no handle is left', async (t) => {
   await until(() => pollHandles() === handlesBefore)
-  t.same(openDescriptors(), before)
+  await until(() => {
+    collect()
+    return refs.every((ref) => ref.deref() === undefined)
+  })
 })

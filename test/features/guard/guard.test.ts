@@ -2,7 +2,6 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { Guard } from '../../../src/features/guard/guard.js'
 import { lookAt, mend } from '../../../src/features/guard/system/mending.js'
@@ -19,41 +18,18 @@ import { errnoName } from '../../../src/system/errno.js'
 import { closeListener, type Listener, waiting } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/new-listener.js'
 import { until } from '../../harness/processes.js'
-import { shortDirectory } from '../../system/observe.js'
+import { anyPath, anyPort, listening, portOf, queued } from '../../system/sockets.js'
 
-const anyPort = { kind: 'tcp', name: 'web', host: '127.0.0.1', port: 0 } as const
 const open = () => true
 const closed = () => false
 const skip = process.platform !== 'linux' && 'only Linux tells, and lets others do it'
 
-/** A listener for one test. */
-async function opened(t: Test, where: Parameters<typeof openListener>[0] = anyPort) {
-  const listener = await openListener(where, 8)
-  t.teardown(() => closeListener(listener))
-  return listener
-}
-
-function onUnix(t: Test) {
-  return opened(t, { kind: 'unix', name: 'local', path: join(shortDirectory(t), 's') })
-}
-
-function portOf({ address }: Listener): number {
-  if (address.kind !== 'tcp') throw new Error('for TCP only')
-  return address.port
-}
-
 /** What a connection has to read whose client has said nothing yet; the errno's name. */
-async function readsFirst(listener: Listener): Promise<string> {
-  const client = connect(
-    portOf(listener),
-    listener.address.kind === 'tcp' ? listener.address.host : '',
-  )
-  await once(client, 'connect')
-  await until(() => waiting(listener) === 1, 'the connection to be in the queue')
+async function readsFirst(t: Test, listener: Listener): Promise<string> {
+  await queued(t, listener)
   const fd = accept(listener.fd)
   const got = read(fd, Buffer.alloc(8))
   close(fd)
-  client.destroy()
   return got < 0 ? errnoName(got) : `${got} bytes`
 }
 
@@ -95,7 +71,7 @@ const changes: readonly Change[] = [
   {
     title: 'bound to another port',
     async by({ fd }, t) {
-      const other = await opened(t)
+      const other = await listening(t)
       const port = portOf(other)
       binding.shutdownRead(other.fd)
       binding.shutdownRead(fd)
@@ -109,7 +85,7 @@ const changes: readonly Change[] = [
     title: 'shut down, and somebody else has its port',
     async by(listener, t) {
       binding.shutdownRead(listener.fd)
-      await opened(t, { ...anyPort, port: portOf(listener) })
+      await listening(t, { ...anyPort, port: portOf(listener) })
     },
     done: ['shut'],
     code: 'EADDRINUSE',
@@ -118,7 +94,7 @@ const changes: readonly Change[] = [
 
 for (const { title, by, done, code } of changes) {
   t.test(`a listener ${title}`, { skip }, async (t) => {
-    const listener = await opened(t)
+    const listener = await listening(t)
     const wanted = lookAt(listener)
     const guard = new Guard([listener], { commanded: true, backlog: 8 })
     t.strictSame(guard.look(open), [])
@@ -128,7 +104,7 @@ for (const { title, by, done, code } of changes) {
     t.strictSame(guard.look(open), [], 'it is told once')
     if (code !== undefined) return
     t.strictSame(lookAt(listener), wanted)
-    t.equal(await readsFirst(listener), 'EAGAIN', 'a connection waits for its client')
+    t.equal(await readsFirst(t, listener), 'EAGAIN', 'a connection waits for its client')
   })
 }
 
@@ -138,7 +114,7 @@ t.test(
   async (t) => {
     const first = await openListener({ ...anyPort, host: '::1' }, 8)
     closeListener(first)
-    const listener = await opened(t, { ...anyPort, host: '::1', port: portOf(first) })
+    const listener = await listening(t, { ...anyPort, host: '::1', port: portOf(first) })
     binding.setLinger(listener.fd, 5)
     binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 10)
     const wanted = lookAt(listener)
@@ -154,7 +130,7 @@ t.test(
 )
 
 t.test('a Unix listener cannot listen again, and has its backlog unseen', { skip }, async (t) => {
-  const listener = await onUnix(t)
+  const listener = await listening(t, anyPath(t))
   const guard = new Guard([listener], { commanded: true, backlog: 8 })
   binding.listen(listener.fd, 0)
   t.strictSame(guard.look(open), [])
@@ -172,7 +148,7 @@ t.test(
   'of a server that accepts by itself only that it listens is guarded',
   { skip },
   async (t) => {
-    const listener = await opened(t)
+    const listener = await listening(t)
     const guard = new Guard([listener], { commanded: false, backlog: 8 })
     setNonBlocking(listener.fd, false)
     binding.listen(listener.fd, 3)
@@ -187,7 +163,7 @@ t.test(
   'of a descriptor that is none, everything is wrong and nothing throws',
   { skip },
   async (t) => {
-    const lost = { ...(await opened(t)), fd: 987_654 }
+    const lost = { ...(await listening(t)), fd: 987_654 }
     const wanted = lookAt(lost)
     for (const done of Object.keys(wanted) as (keyof typeof wanted)[]) {
       t.equal(mend(lost, done, wanted), 'EBADF', done)
@@ -198,7 +174,7 @@ t.test(
 t.test(
   'shedding never waits: neither for a client to come nor for one that takes nothing',
   async (t) => {
-    const listener = await opened(t)
+    const listener = await listening(t)
     setNonBlocking(listener.fd, false)
     // Broken, this holds the whole process.
     t.strictSame(shed(listener, 1, undefined), { count: 0 })

@@ -3,37 +3,33 @@
 import { spawn } from 'node:child_process'
 import { existsSync, openSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { ListenError } from '../../../src/errors.js'
 import type { HandedSocket } from '../../../src/features/handed-in/handed.js'
 import { formatListenAddress, parseListenAddress } from '../../../src/options/listen-address.js'
-import type { HandedAddress } from '../../../src/parent/loop/attached.js'
 import { binding } from '../../../src/system/binding.js'
 import { accept, close, openPipe, setNonBlocking } from '../../../src/system/descriptors.js'
 import {
   closeListener,
   type Listener,
   retireListener,
-  waiting,
 } from '../../../src/system/sockets/listeners.js'
 import {
   client,
   flagsOf,
   hangUp,
+  leavesNothingOpen,
   openDescriptors,
   shortDirectory,
   soon,
   until,
 } from '../../system/observe.js'
+import { portOf, queued } from '../../system/sockets.js'
 import { openWithHanded, openWithHandedInProgram } from './with-handed.js'
 
-const before = openDescriptors()
-
-function at(text: string): HandedAddress {
-  const address = parseListenAddress(text)
-  if (address.kind !== 'fd' && address.kind !== 'handed') throw new Error(text)
-  return address
-}
+leavesNothingOpen(t)
 
 /** As if systemd had handed them in. */
 function handed(...sockets: (readonly [fd: number, name?: string])[]): HandedSocket[] {
@@ -56,12 +52,6 @@ function unix(path: string): number {
   return fd
 }
 
-/** The port, for clients. */
-function portOf({ address }: Listener): number {
-  if (address.kind !== 'tcp') throw new Error('not TCP')
-  return address.port
-}
-
 function only(listeners: readonly Listener[]): Listener {
   const [first, ...more] = listeners
   if (first === undefined || more.length > 0) throw new Error(`${listeners.length} listeners`)
@@ -69,7 +59,7 @@ function only(listeners: readonly Listener[]): Listener {
 }
 
 function adopt(address: string, sockets: readonly HandedSocket[] = []): Promise<Listener[]> {
-  return openWithHanded([at(address)], sockets)
+  return openWithHanded([parseListenAddress(address)], sockets)
 }
 
 /** The sentence of the refusal; the descriptors are as before it. */
@@ -105,10 +95,7 @@ t.test(
       inherited: true,
     })
     t.same(flagsOf(fd), { nonBlocking: true, closeOnExec: true })
-    const socket = await client({ port })
-    await until(() => waiting(listener) === 1)
-    close(accept(listener.fd))
-    await hangUp(socket)
+    await queued(t, listener)
     closeListener(listener)
   },
 )
@@ -126,30 +113,23 @@ t.test('family and address come from the socket', async (t) => {
 t.test(
   'a name given counts more than that of whoever handed it in, and that more than none',
   async (t) => {
-    const [a, b] = [tcp(), tcp()]
-    const sockets = handed([a, 'web'], [b])
+    const [a, b, c] = [tcp(), tcp(), tcp()]
+    const sockets = handed([a, 'web'], [b], [c, 'web'])
+    const fds = async (text: string) => (await adopt(text, sockets)).map(({ fd }) => fd)
+    t.same(await fds('systemd:web'), [a, c], 'all of a name, in their order')
+    t.same(await fds('systemd'), [a, b, c])
     const names = async (text: string) => (await adopt(text, sockets)).map(({ name }) => name)
-    t.same(await names('systemd:web'), ['web'])
-    t.same(await names('api=systemd:web'), ['api'])
+    t.same(await names('systemd:web'), ['web', 'web'])
+    t.same(await names('api=systemd:web'), ['api', 'api'])
     t.same(await names(`fd:${a}`), ['web'])
     t.same(await names(`api=fd:${b}`), ['api'])
-    t.same(await names('api=systemd'), ['api', 'api'])
+    t.same(await names('api=systemd'), ['api', 'api', 'api'])
     const [first, second] = await names('systemd')
     t.equal(first, 'web')
     t.match(second, /^127\.0\.0\.1:\d+$/)
-    close(a)
-    close(b)
+    for (const fd of [a, b, c]) close(fd)
   },
 )
-
-t.test('all of a name are taken, in the order in which they were handed in', async (t) => {
-  const [a, b, c] = [tcp(), tcp(), tcp()]
-  const sockets = handed([a, 'web'], [b, 'api'], [c, 'web'])
-  const fds = async (text: string) => (await adopt(text, sockets)).map(({ fd }) => fd)
-  t.same(await fds('systemd:web'), [a, c])
-  t.same(await fds('systemd'), [a, b, c])
-  for (const fd of [a, b, c]) close(fd)
-})
 
 t.test('where none was handed in, or none of that name, the sentence says so', async (t) => {
   t.equal(
@@ -225,9 +205,7 @@ t.test('what was handed in is never unlinked and never shut down', async (t) => 
       const listener = only(await adopt(`fd:${binding.duplicate(theirs, 3)}`))
       const { address } = listener
       end(listener)
-      const socket = await client(
-        address.kind === 'tcp' ? { port: address.port } : { path: address.path },
-      )
+      const socket = await client(address)
       await until(() => binding.pollIn(theirs) === binding.POLLIN)
       close(accept(theirs))
       await hangUp(socket)
@@ -319,16 +297,8 @@ t.test(
       env: {},
       stdio: [fd, 'pipe', 'pipe'],
     })
-    let [out, err] = ['', '']
-    started.stdout?.on('data', (bytes) => {
-      out += bytes
-    })
-    started.stderr?.on('data', (bytes) => {
-      err += bytes
-    })
-    await soon(new Promise((resolve) => started.once('close', resolve))).finally(() =>
-      started.kill('SIGKILL'),
-    )
+    const said = [started.stdout, started.stderr].map((stream) => text(stream as Readable))
+    const [out = '', err] = await soon(Promise.all(said)).finally(() => started.kill('SIGKILL'))
     t.equal(err, '')
     const { before, after, listener } = JSON.parse(out)
     t.equal(Number.parseInt(before, 8) & 0o4000, 0, 'libuv had made it blocking')
@@ -338,8 +308,3 @@ t.test(
     close(fd)
   },
 )
-
-t.test('no descriptor is left open', async (t) => {
-  await until(() => openDescriptors().length === before.length)
-  t.same(openDescriptors(), before)
-})

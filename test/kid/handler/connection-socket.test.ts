@@ -4,25 +4,11 @@ import { once } from 'node:events'
 import { openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
-import { accept, close } from '../../../src/system/descriptors.js'
-import { closeListener, waiting } from '../../../src/system/sockets/listeners.js'
-import { openListener } from '../../../src/system/sockets/new-listener.js'
-import { client, soon, until } from '../../system/observe.js'
-
-const host = '127.0.0.1'
-
-/** An accepted connection and its client. */
-async function connection(t: Test) {
-  const listener = await openListener({ kind: 'tcp', name: 'a', host, port: 0 }, 8)
-  const theirs = await client({ host, port: (listener.address as { port: number }).port })
-  await until(() => waiting(listener) === 1)
-  const fd = accept(listener.fd)
-  closeListener(listener)
-  t.teardown(() => theirs.destroy())
-  return { fd, theirs }
-}
+import { close } from '../../../src/system/descriptors.js'
+import { soon } from '../../system/observe.js'
+import { connection } from '../../system/sockets.js'
 
 t.test('a socket is what Node.js makes of the same descriptor', async (t) => {
   const { fd } = await connection(t)

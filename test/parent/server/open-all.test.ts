@@ -11,9 +11,9 @@ import { openAll } from '../../../src/parent/server/open-all.js'
 import { binding } from '../../../src/system/binding.js'
 import { closeListener } from '../../../src/system/sockets/listeners.js'
 import { needsMore } from '../../options/left-out.js'
-import { openDescriptors } from '../../system/observe.js'
+import { leavesNothingOpen } from '../../system/observe.js'
 
-const before = openDescriptors()
+leavesNothingOpen(t)
 
 const handler: PreforkerOptions = { handler: 'h.js' }
 /** Addresses with the word PORT, because any may be free. */
@@ -47,52 +47,35 @@ async function freePort(): Promise<number> {
 }
 
 const both = ['127.0.0.1', '[::1]']
-const besides: [Places, string[]][] = [
-  [['PORT'], both],
-  [['PORT', '[::1]:PORT'], both],
-  [
-    ['[::1]:PORT', 'PORT'],
-    ['[::1]', '127.0.0.1'],
-  ],
-  [
-    ['PORT', '127.0.0.1:PORT'],
-    ['[::1]', '127.0.0.1'],
-  ],
-  [['127.0.0.1:PORT', 'PORT'], both],
-  [['PORT', '127.0.0.1:PORT', '[::1]:PORT'], both],
-  [['PORT', ':PORT'], ['[::]']],
-  [['[::]:PORT', 'PORT'], ['[::]']],
-  [
-    ['PORT', '0.0.0.0:PORT'],
-    ['[::1]', '0.0.0.0'],
-  ],
-  [
-    ['PORT', '[::]:PORT?ipv6only=1'],
-    ['127.0.0.1', '[::]?ipv6only=1'],
-  ],
-  [
-    ['PORT', '127.0.0.2:PORT'],
-    [...both, '127.0.0.2'],
-  ],
-  [
-    ['all=PORT', 'six=[::1]:PORT'],
-    ['all=127.0.0.1', 'six=[::1]'],
-  ],
-  [
-    ['PORT?tls', '[::1]:PORT'],
-    ['127.0.0.1 tls', '[::1]'],
-  ],
-  [
-    ['PORT', '[::1]:PORT?tls'],
-    ['127.0.0.1', '[::1] tls'],
-  ],
+const kid: PreforkerOptions = { kid: 'kid' }
+const besides: [places: string, expected: string, serves?: PreforkerOptions][] = [
+  ['PORT', '127.0.0.1 and [::1]'],
+  ['PORT and [::1]:PORT', '127.0.0.1 and [::1]'],
+  ['[::1]:PORT and PORT', '[::1] and 127.0.0.1'],
+  ['PORT and 127.0.0.1:PORT', '[::1] and 127.0.0.1'],
+  ['127.0.0.1:PORT and PORT', '127.0.0.1 and [::1]'],
+  ['PORT and 127.0.0.1:PORT and [::1]:PORT', '127.0.0.1 and [::1]'],
+  ['PORT and :PORT', '[::]'],
+  ['[::]:PORT and PORT', '[::]'],
+  ['PORT and 0.0.0.0:PORT', '[::1] and 0.0.0.0'],
+  ['PORT and [::]:PORT?ipv6only=1', '127.0.0.1 and [::]?ipv6only=1'],
+  ['PORT and 127.0.0.2:PORT', '127.0.0.1 and [::1] and 127.0.0.2'],
+  ['all=PORT and six=[::1]:PORT', 'all=127.0.0.1 and six=[::1]'],
+  ['PORT?tls and [::1]:PORT', '127.0.0.1 tls and [::1]'],
+  ['PORT and [::1]:PORT?tls', '127.0.0.1 and [::1] tls'],
 ]
-for (const [places, expected] of besides) {
-  if (needsMore(places)) continue
-  t.test(`${places.join(' and ')} listen at ${expected.join(' and ')}`, async (t) => {
+// For these a port alone is one listener.
+for (const serves of [kid, { server: 'server' }]) {
+  besides.push(['PORT', '127.0.0.1', serves])
+  besides.push(['PORT and [::1]:PORT', '127.0.0.1 and [::1]', serves])
+  besides.push(['PORT and 127.0.0.1:PORT', '127.0.0.1', serves])
+}
+for (const [places, expected, serves = handler] of besides) {
+  if (needsMore([places])) continue
+  t.test(`for a ${Object.keys(serves)}, ${places} listen at ${expected}`, async (t) => {
     const port = await freePort()
-    const all = await openAll(optionsFor(places, port), undefined)
-    t.strictSame(written(all, port), expected)
+    const all = await openAll(optionsFor(places.split(' and '), port, serves), undefined)
+    t.equal(written(all, port).join(' and '), expected)
     end(all)
   })
 }
@@ -109,21 +92,6 @@ t.test('a port alone and localhost have both addresses, whichever localhost is',
   end(all)
 })
 
-for (const serves of [{ kid: 'kid' }, { server: 'server' }]) {
-  t.test(`for the option ${Object.keys(serves)} a port alone is one listener`, async (t) => {
-    const port = await freePort()
-    for (const [places, expected] of [
-      [['PORT'], ['127.0.0.1']],
-      [['PORT', '[::1]:PORT'], both],
-      [['PORT', '127.0.0.1:PORT'], ['127.0.0.1']],
-    ] as const) {
-      const all = await openAll(optionsFor(places, port, serves), undefined)
-      t.strictSame(written(all, port), expected)
-      end(all)
-    }
-  })
-}
-
 /** What an heir gets, in this process. */
 function handoverOf(all: readonly KeyedListener[]): Handover {
   const left = all.map(({ key, listener }) => {
@@ -132,7 +100,6 @@ function handoverOf(all: readonly KeyedListener[]): Handover {
   return new Handover(left, openSync('/dev/null', 'w'))
 }
 
-const kid: PreforkerOptions = { kid: 'kid' }
 const changes: [Places, Places, string[], PreforkerOptions?][] = [
   [['PORT'], ['PORT'], both],
   [['PORT', '[::1]:PORT'], ['PORT', '[::1]:PORT'], both],
@@ -160,7 +127,3 @@ for (const [from, to, expected, serves] of changes) {
     end(old)
   })
 }
-
-t.test('nothing is left open', async (t) => {
-  t.strictSame(openDescriptors(), before)
-})
