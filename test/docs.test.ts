@@ -268,6 +268,16 @@ function proseOf(page: string): string[] {
     .split('\n')
 }
 
+/** The headings of a page, as links name them. */
+function anchorsOf(page: string): string[] {
+  return [...textOf(page).matchAll(/^#+ (.*)$/gm)].map(([, text = '']) =>
+    text
+      .toLowerCase()
+      .replaceAll(/[^a-z0-9 _-]/g, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
 t.test('pages are ASCII in 80 columns, and their links lead somewhere', async (t) => {
   t.ok(pages.length >= 11, `${pages.length} pages were read`)
   for (const page of pages) {
@@ -275,9 +285,11 @@ t.test('pages are ASCII in 80 columns, and their links lead somewhere', async (t
     const tooLong = proseOf(page).filter((line) => line.length > 80)
     t.strictSame(tooLong, [], `${page} has 80 columns`)
     for (const [, link] of textOf(page).matchAll(/\]\(([^)]+)\)/g)) {
-      const target = (link as string).split('#', 1)[0] as string
-      if (/^https?:/.test(target) || target === '') continue
-      t.ok(existsSync(join(root, dirname(page), target)), `${page} links to ${target}`)
+      const [file = '', heading] = (link as string).split('#')
+      if (/^https?:/.test(file)) continue
+      const target = file === '' ? page : join(dirname(page), file)
+      t.ok(existsSync(join(root, target)), `${page} links to ${target}`)
+      if (heading !== undefined) t.ok(anchorsOf(target).includes(heading), `${page}: ${link}`)
     }
   }
 })
@@ -304,35 +316,9 @@ t.test('the README has every page of the manual once, and the manual is short', 
   t.ok(Number(developers) <= 4_800, `${developers} words for developers`)
 })
 
-t.test('each row of a table has as many cells as its head', async (t) => {
-  for (const page of pages) {
-    for (const [rows] of textOf(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
-      const [head, ...others] = rows.trimEnd().split('\n')
-      const cells = (row = '') => row.split(/(?<!\\)\|/).length
-      const uneven = others.filter((row) => cells(row) !== cells(head))
-      t.strictSame(uneven, [], `${page}: ${head}`)
-    }
-  }
-})
-
 t.test('the page about the configuration has every hook', async (t) => {
   const page = textOf('docs/configuration.md')
   for (const name of Object.keys(hookRows)) t.match(page, `\n| \`${name}\` `)
-})
-
-t.test('links to a heading lead to one', async (t) => {
-  for (const page of pages) {
-    for (const [, file = '', heading] of textOf(page).matchAll(/\]\(([^)#:]*)#([^)]+)\)/g)) {
-      const target = file === '' ? page : join(dirname(page), file)
-      const headings = [...textOf(target).matchAll(/^#+ (.*)$/gm)].map(([, text]) =>
-        (text as string)
-          .toLowerCase()
-          .replaceAll(/[^a-z0-9 _-]/g, '')
-          .replaceAll(' ', '-'),
-      )
-      t.ok(headings.includes(heading as string), `${page}: ${target}#${heading}`)
-    }
-  }
 })
 
 t.test(
@@ -351,13 +337,16 @@ t.test(
 const asOption = (text: string) =>
   text.replaceAll(/(?<=\d)[, ](?=\w)|(?<=\d m)in/g, '').replace(/^60s$/, '1m')
 
-t.test('the defaults of options in tables are those that count', async (t) => {
+t.test('tables have even rows, and the defaults of options that count', async (t) => {
   let compared = 0
   for (const page of pages) {
     for (const [lines] of textOf(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
-      const [head = [], , ...rows] = lines
+      const [head = [], ...rows] = lines
+        .trimEnd()
         .split('\n')
         .map((line) => line.split(/(?<!\\)\|/).map((cell) => cell.trim().replaceAll('`', '')))
+      const uneven = rows.filter((row) => row.length !== head.length)
+      t.strictSame(uneven, [], `${page}: ${head}`)
       const column = head.indexOf('default')
       for (const row of rows) {
         const [name = ''] = (row[1] ?? '').split(':')

@@ -29,28 +29,12 @@ t.test('a duration is read in each unit', async (t) => {
   }
 })
 
-t.test('a bare number is refused with the hint to add a unit', async (t) => {
-  t.equal(
-    refusal(() => parseDuration('5', '--accept-timeout')),
-    '--accept-timeout must be a duration with a unit, such as 500ms, 5s, 2m or 1h, not "5": add a unit, 5s or 5ms',
-  )
-})
-
 t.test('what is no duration is refused', async (t) => {
   for (const text of ['', '-5s', '+5s', 's', '1e3s', 'never', '5x', '5s x', '1.s', '.5s']) {
     t.equal(
       refusal(() => parseDuration(text)),
       `a duration must be a duration with a unit, such as 500ms, 5s, 2m or 1h, not "${text}"`,
       text,
-    )
-  }
-})
-
-t.test('more than a timer can wait for is refused', async (t) => {
-  for (const text of [`${MAX_DURATION + 1}ms`, '577h', `${'9'.repeat(40)}s`]) {
-    t.equal(
-      refusal(() => parseDuration(text, 'stopTimeout')),
-      `stopTimeout must be at most 24 days (576h), not "${text}"`,
     )
   }
 })
@@ -64,13 +48,11 @@ t.test('a duration is written in the largest unit that holds it exactly', async 
   t.equal(formatDuration(0), '0ms')
 })
 
-t.test('what is written is read back the same', async (t) => {
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(
-        fc.integer({ min: 0, max: MAX_DURATION }),
-        (ms) => parseDuration(formatDuration(ms)) === ms,
-      ),
+t.test('what is written is read back the same', async () => {
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 0, max: MAX_DURATION }),
+      (ms) => parseDuration(formatDuration(ms)) === ms,
     ),
   )
 })

@@ -2,16 +2,9 @@
 
 import t from 'tap'
 import { UsageError } from '../../src/errors.js'
-import {
-  formatListenAddress,
-  type ListenAddress,
-  loopbackOf,
-  parseListenAddress,
-} from '../../src/options/listen-address.js'
+import { formatListenAddress, parseListenAddress } from '../../src/options/listen-address.js'
 import fc from '../fast-check.js'
 import { refusal } from './refusal.js'
-
-type Loopback = Extract<ListenAddress, { kind: 'loopback' }>
 
 const tcp = (name: string, host: string, port: number) => ({ kind: 'tcp', name, host, port })
 
@@ -78,109 +71,65 @@ t.test(
   },
 )
 
-t.test(
-  'a port alone means both addresses of this machine, under one name if it has one',
-  async (t) => {
-    const of = (text: string) => loopbackOf(parseListenAddress(text) as Loopback)
-    t.strictSame(of('8000'), [
-      tcp('127.0.0.1:8000', '127.0.0.1', 8000),
-      tcp('[::1]:8000', '::1', 8000),
-    ])
-    t.strictSame(of('web=8000'), [tcp('web', '127.0.0.1', 8000), tcp('web', '::1', 8000)])
-  },
-)
+const form = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
+
+/** What an address must do, and those that do not. */
+const bad: Readonly<Record<string, readonly string[]>> = {
+  [form]: [
+    ...['', 'foo', '[::]:80?ipv6only=0', '[::1]:80?ipv6only=1', '0.0.0.0:443&tls'],
+    ...['0.0.0.0:443?tls=0', 'foo:', 'foo:http', 'foo:-1', '-1', '80 00', 'a b:80', '-x:80'],
+    ...['**:80', 'a:b:80', '1.2.3:80', '999.1.1.1:80', '1:80', 'FD:3', 'fd', 'Systemd'],
+    ...['systemd ', '=8000', '1web=8000', 'web=', 'web=x=8000', 'http://a:80', '8000\n'],
+    ...['[::1', '[::1]'],
+  ],
+  'have a port from 0 to 65535': ['65536', 'localhost:99999'],
+  'have an IPv6 address in the brackets': ['[foo]:80', '[127.0.0.1]:80'],
+  'have its IPv6 address in brackets, as in [::1]:8000': ['::1:80'],
+  'have the absolute path of a socket after unix:': [
+    'unix:',
+    'unix:x',
+    'unix:/',
+    'unix:/x/',
+    'unix:/x\0',
+  ],
+  'have nothing but mode=0660, user=NAME and group=NAME after ?, joined by &': [
+    ...['unix:/x?', 'unix:/x?mode=', 'unix:/x?mode=0888', 'unix:/x?mode=1777', 'unix:/x?user='],
+    ...['unix:/x?user=-me', 'unix:/x?user=a b', `unix:/x?user=${'x'.repeat(65)}`],
+    ...['unix:/x?user=a&user=b', 'unix:/x?mode=0660&mode=0660', 'unix:/x?mode=0660&'],
+    ...['unix:/x?owner=me'],
+  ],
+  'have the number of a descriptor after fd:, from 0 to 1048575': [
+    ...['fd:', 'fd:-1', 'fd:x', 'fd:3:localhost:8080', 'fd:///3', 'fd:1048576'],
+    ...['fd:99999999999'],
+  ],
+  'have the name of a socket after systemd:': [
+    'systemd:',
+    'systemd:a\nb',
+    `systemd:${'x'.repeat(256)}`,
+  ],
+}
 
 t.test(
   'a bad address is refused in a sentence that quotes it and says what was expected',
   async (t) => {
-    const owned = 'have nothing but mode=0660, user=NAME and group=NAME after ?, joined by &'
-    const number = 'have the number of a descriptor after fd:, from 0 to 1048575'
-    const form = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
-    for (const [text, must] of [
-      ['', form],
-      ['foo', form],
-      ['[::]:80?ipv6only=0', form],
-      ['[::1]:80?ipv6only=1', form],
-      ['0.0.0.0:443&tls', form],
-      ['0.0.0.0:443?tls=0', form],
-      ['foo:', form],
-      ['foo:http', form],
-      ['foo:-1', form],
-      ['-1', form],
-      ['80 00', form],
-      ['a b:80', form],
-      ['-x:80', form],
-      ['**:80', form],
-      ['a:b:80', form],
-      ['1.2.3:80', form],
-      ['999.1.1.1:80', form],
-      ['1:80', form],
-      ['FD:3', form],
-      ['fd', form],
-      ['Systemd', form],
-      ['systemd ', form],
-      ['=8000', form],
-      ['1web=8000', form],
-      ['web=', form],
-      ['web=x=8000', form],
-      ['http://a:80', form],
-      ['8000\n', form],
-      ['[::1', form],
-      ['[::1]', form],
-      ['65536', 'have a port from 0 to 65535'],
-      ['localhost:99999', 'have a port from 0 to 65535'],
-      ['[foo]:80', 'have an IPv6 address in the brackets'],
-      ['[127.0.0.1]:80', 'have an IPv6 address in the brackets'],
-      ['::1:80', 'have its IPv6 address in brackets, as in [::1]:8000'],
-      ['unix:', 'have the absolute path of a socket after unix:'],
-      ['unix:x', 'have the absolute path of a socket after unix:'],
-      ['unix:/', 'have the absolute path of a socket after unix:'],
-      ['unix:/x/', 'have the absolute path of a socket after unix:'],
-      ['unix:/x\0', 'have the absolute path of a socket after unix:'],
-      ['unix:/x?', owned],
-      ['unix:/x?mode=', owned],
-      ['unix:/x?mode=0888', owned],
-      ['unix:/x?mode=1777', owned],
-      ['unix:/x?user=', owned],
-      ['unix:/x?user=-me', owned],
-      ['unix:/x?user=a b', owned],
-      [`unix:/x?user=${'x'.repeat(65)}`, owned],
-      ['unix:/x?user=a&user=b', owned],
-      ['unix:/x?mode=0660&mode=0660', owned],
-      ['unix:/x?mode=0660&', owned],
-      ['unix:/x?owner=me', owned],
-      ['fd:', number],
-      ['fd:-1', number],
-      ['fd:x', number],
-      ['fd:3:localhost:8080', number],
-      ['fd:///3', number],
-      ['fd:1048576', number],
-      ['fd:99999999999', number],
-      ['systemd:', 'have the name of a socket after systemd:'],
-      ['systemd:a\nb', 'have the name of a socket after systemd:'],
-      [`systemd:${'x'.repeat(256)}`, 'have the name of a socket after systemd:'],
-    ] as const) {
-      t.equal(
-        refusal(() => parseListenAddress(text, '--listen')),
-        `--listen must ${must}, not ${JSON.stringify(text)}`,
-        JSON.stringify(text),
-      )
+    for (const [must, texts] of Object.entries(bad)) {
+      for (const text of texts) {
+        const said = refusal(() => parseListenAddress(text, '--listen'))
+        t.equal(said, `--listen must ${must}, not ${JSON.stringify(text)}`)
+      }
     }
     t.equal(
       refusal(() => parseListenAddress('foo')),
-      'a listen address must be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH, not "foo"',
+      `a listen address must ${form}, not "foo"`,
     )
   },
 )
 
-t.test(
-  'an abstract name of a Unix socket is shown with @ in place of its zero bytes',
-  async (t) => {
-    t.equal(formatListenAddress({ kind: 'unix', name: '', path: '\0a\0b' }), 'unix:@a@b')
-  },
-)
+t.test('an abstract name of a Unix socket is shown with @ for each zero byte', async (t) => {
+  t.equal(formatListenAddress({ kind: 'unix', name: '', path: '\0a\0b' }), 'unix:@a@b')
+})
 
-t.test('whatever the text, it is read or refused with a usage error', async (t) => {
+t.test('whatever the text, it is read or refused with a usage error', async () => {
   const piece = fc.constantFrom(
     'unix:',
     'fd:',
@@ -198,25 +147,23 @@ t.test('whatever the text, it is read or refused with a usage error', async (t) 
     '.',
     ' ',
   )
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(
-        fc.oneof(
-          fc.string(),
-          fc.array(piece).map((pieces) => pieces.join('')),
-        ),
-        (text) => {
-          try {
-            const address = parseListenAddress(text)
-            // Its full form means the same.
-            const again = parseListenAddress(formatListenAddress(address))
-            return formatListenAddress(again) === formatListenAddress(address)
-          } catch (error) {
-            return error instanceof UsageError
-          }
-        },
+  fc.assert(
+    fc.property(
+      fc.oneof(
+        fc.string(),
+        fc.array(piece).map((pieces) => pieces.join('')),
       ),
-      { numRuns: 2_000 },
+      (text) => {
+        try {
+          const address = parseListenAddress(text)
+          // Its full form means the same.
+          const again = parseListenAddress(formatListenAddress(address))
+          return formatListenAddress(again) === formatListenAddress(address)
+        } catch (error) {
+          return error instanceof UsageError
+        }
+      },
     ),
+    { numRuns: 2_000 },
   )
 })

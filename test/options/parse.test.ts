@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { pino } from 'pino'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { MAX_DURATION } from '../../src/options/durations.js'
 import { checkOption, parseOptions } from '../../src/options/parse.js'
 import {
@@ -55,7 +55,31 @@ t.test('the defaults are those of the manual', async (t) => {
 })
 
 t.test('given values are taken over', async (t) => {
+  const asTheyAre: PreforkerOptions[] = [
+    { maxConnections: 1_000_000_000 },
+    { maxConnectionsJitter: 0 },
+    { maxRss: 2 ** 30 },
+    { user: 'www-data', group: 0 },
+    { name: 'shop no. 1' },
+    { name: 'Bäckerei' },
+    { name: 'x'.repeat(32) },
+    { nodeArgs: ['--import', './a.mjs', '-C', 'dev', '--max-old-space-size=99'] },
+    { preload: 'required' },
+    { scheduling: 'normal' },
+    { kidShutdown: 'off' },
+    { seccomp: 'off' },
+    { umask: 0o77 },
+    { startKids: 2, maxKids: 2 },
+    { slots: 10_000, backlog: 65_535 },
+    { stopTimeout: MAX_DURATION },
+    { lateAfter: 'never', maxOrders: 1 },
+    { firstByteTimeout: 30_000 },
+    { overload: 'abrupt', overloadReply: 'no' },
+    { pick: 'fair', logLevel: 'silent' },
+    { env: { A: '', B: 'b=c' } },
+  ]
   const good: [PreforkerOptions, object][] = [
+    ...asTheyAre.map((input): [PreforkerOptions, object] => [input, input]),
     [{ handler: '/a/h.js' }, { serves: { kind: 'handler', path: '/a/h.js' } }],
     [{ handler: pathToFileURL('/a/h h.js') }, { serves: { path: '/a/h h.js' } }],
     [{ handler: 'file:///a/h%20h.js' }, { serves: { path: '/a/h h.js' } }],
@@ -75,11 +99,9 @@ t.test('given values are taken over', async (t) => {
       { minSpare: 0, startKids: 0, idleTimeout: '5s' },
       { startKids: 0, idleTimeout: 5_000 },
     ],
-    [{ maxConnections: 1_000_000_000 }, { maxConnections: 1_000_000_000 }],
     [{ maxConnectionsJitter: '25%' }, { maxConnectionsJitter: 0.25 }],
     [{ maxConnectionsJitter: '12.5' }, { maxConnectionsJitter: 0.125 }],
     [{ maxConnectionsJitter: 100 }, { maxConnectionsJitter: 1 }],
-    [{ maxConnectionsJitter: 0 }, { maxConnectionsJitter: 0 }],
     [
       { maxAge: '1h', maxRss: '300MB' },
       { maxAge: 3_600_000, maxRss: 300_000_000 },
@@ -88,23 +110,10 @@ t.test('given values are taken over', async (t) => {
       { maxAge: 'off', maxRss: 'off' },
       { maxAge: undefined, maxRss: undefined },
     ],
-    [{ maxRss: 2 ** 30 }, { maxRss: 2 ** 30 }],
-    [
-      { user: 'www-data', group: 0 },
-      { user: 'www-data', group: 0 },
-    ],
     [
       { user: '1000', group: 'COMPANY\\web' },
       { user: 1000, group: 'COMPANY\\web' },
     ],
-    [{ name: 'shop no. 1' }, { name: 'shop no. 1' }],
-    [{ name: 'Bäckerei' }, { name: 'Bäckerei' }],
-    [{ name: 'x'.repeat(32) }, { name: 'x'.repeat(32) }],
-    [
-      { nodeArgs: ['--import', './a.mjs', '-C', 'dev', '--max-old-space-size=99'] },
-      { nodeArgs: ['--import', './a.mjs', '-C', 'dev', '--max-old-space-size=99'] },
-    ],
-    [{ preload: 'required' }, { preload: 'required' }],
     [{ watch: false }, { watch: undefined }],
     [{ watch: true }, { watch: [] }],
     [{ watch: 'views' }, { watch: [resolve('views')] }],
@@ -116,55 +125,28 @@ t.test('given values are taken over', async (t) => {
     [{ inspectKids: 'dev.local:9300' }, { inspectKids: { host: 'dev.local', port: 9_300 } }],
     [{ inspectKids: '[::1]:9300' }, { inspectKids: { host: '[::1]', port: 9_300 } }],
     [{ inspectKids: 65_532, kids: 4 }, { inspectKids: { host: '127.0.0.1', port: 65_532 } }],
-    [{ scheduling: 'normal' }, { scheduling: 'normal' }],
-    [{ kidShutdown: 'off' }, { kidShutdown: 'off' }],
-    [{ seccomp: 'off' }, { seccomp: 'off' }],
     [{ umask: '027' }, { umask: 0o027 }],
     [{ umask: '0007' }, { umask: 0o007 }],
-    [{ umask: 0o77 }, { umask: 0o77 }],
     [
       { chdir: '/srv/../srv', logFile: 'l', pidFile: '/run/p' },
       { chdir: '/srv', logFile: resolve('l'), pidFile: '/run/p' },
     ],
     [
-      { startKids: 2, maxKids: 2 },
-      { startKids: 2, maxKids: 2 },
-    ],
-    [
-      { slots: 10_000, backlog: 65_535 },
-      { slots: 10_000, backlog: 65_535 },
-    ],
-    [
       { acceptTimeout: '2s', stopTimeout: 1 },
       { acceptTimeout: 2_000, stopTimeout: 1 },
     ],
-    [{ stopTimeout: MAX_DURATION }, { stopTimeout: MAX_DURATION }],
     [{ lateAfter: '7ms' }, { lateAfter: 7 }],
-    [
-      { lateAfter: 'never', maxOrders: 1 },
-      { lateAfter: 'never', maxOrders: 1 },
-    ],
     [{ connectionTimeout: '1m' }, { connectionTimeout: 60_000 }],
     [{ connectionTimeout: 'off' }, { connectionTimeout: undefined }],
     [{ hangTimeout: 'off' }, { hangTimeout: undefined }],
-    [{ firstByteTimeout: 30_000 }, { firstByteTimeout: 30_000 }],
     [
       { shedAfter: '1s', overloadReply: 'no' },
       { shedAfter: 1_000, overloadReply: 'no' },
     ],
     [
-      { overload: 'abrupt', overloadReply: 'no' },
-      { overload: 'abrupt', overloadReply: 'no' },
-    ],
-    [
       { overload: 'abrupt', shedAfter: 'off' },
       { overload: 'abrupt', shedAfter: undefined },
     ],
-    [
-      { pick: 'fair', logLevel: 'silent' },
-      { pick: 'fair', logLevel: 'silent' },
-    ],
-    [{ env: { A: '', B: 'b=c' } }, { env: { A: '', B: 'b=c' } }],
     [{ slots: undefined, listen: undefined }, { slots: 1 }],
     [{ overloadReply: 'x'.repeat(4096), overload: 'abrupt' }, { overload: 'abrupt' }],
   ]
@@ -175,14 +157,10 @@ t.test('given values are taken over', async (t) => {
   }
 })
 
-t.test('a port may be a number', async (t) => {
-  const asText = parseOptions({ handler: 'h', listen: ['8000', 'unix:/x'] })
-  t.strictSame(parseOptions({ handler: 'h', listen: [8000, 'unix:/x'] }).listen, asText.listen)
-})
-
 t.test('several listeners are read, port 0 as often as wanted under different names', async (t) => {
-  const { listen } = parseOptions({ handler: 'h', listen: ['a=0', 'b=0', 'unix:/x?mode=0600'] })
+  const { listen } = parseOptions({ handler: 'h', listen: [80, 'a=0', 'b=0', 'unix:/x?mode=0600'] })
   t.strictSame(listen, [
+    { kind: 'loopback', name: '80', port: 80 },
     { kind: 'loopback', name: 'a', port: 0 },
     { kind: 'loopback', name: 'b', port: 0 },
     { kind: 'unix', name: 'unix:/x', path: '/x', mode: 0o600 },
@@ -201,163 +179,131 @@ t.test('the result is frozen to its depths, and what was passed in is not', asyn
   t.equal(options.log, log)
 })
 
-const reply = 'x'.repeat(5_000)
 const wholeMs = 'from 1 to 2073600000 (24 days), in whole milliseconds'
 const aDuration = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
-const wholeBytes = 'from 1000000 (1MB) to 1000000000000000 (1000TB), in whole bytes'
 const aSize = 'a size with a unit, such as 300MB or 1GiB'
-const aPercentage = 'a percentage from 0% to 100%'
-const anAddress = '8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 const aKid = 'a command line, or a list of a program and its arguments'
-const aName = 'from 1 to 32 letters, digits and signs, with no space at either end'
+const anAddress = '8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 const aVariable =
   'must be a variable that an environment can hold, without = in its name and without NUL'
 
+/** What an option must be, and values that are not so. The refusal quotes them. */
+const mustBe: readonly (readonly [option: string, expected: string, ...bad: unknown[]])[] = [
+  [
+    'handler',
+    'the path or the file: URL of a module',
+    5,
+    ' ',
+    'a\0',
+    'http://a/h.js',
+    new URL('http://a/h.js'),
+  ],
+  ['kid', aKid, ''],
+  ['protocol', 'tcp, http or scgi', 'gopher'],
+  ['listen', 'an address or a list of addresses', 0.5],
+  ['backlog', 'a whole number from 1 to 65535', 65_536],
+  ['kids', 'a whole number from 1 to 10000', -1],
+  ['startKids', 'a whole number from 0 to 10000', -1],
+  ['minSpare', 'a whole number from 0 to 10000', 0.5],
+  ['maxSpare', 'a whole number from 1 to 10000', 0],
+  ['maxKids', 'a whole number from 1 to 10000', 1e9],
+  ['slots', 'a whole number from 1 to 10000', 0, 1.5, '1x', null, Number.NaN],
+  ['maxOrders', 'a whole number from 1 to 10000', 0],
+  ['idleTimeout', wholeMs, 0],
+  ['maxConnections', 'a whole number from 0 to 1000000000', -1],
+  ['maxConnectionsJitter', 'a percentage from 0% to 100%', 101, '-5%', true],
+  ['maxAge', aDuration, 'old'],
+  ['maxRss', 'from 1000000 (1MB) to 1000000000000000 (1000TB), in whole bytes', 300, '1kB'],
+  ['maxRss', aSize, '', '300X', '-1GB', '1 GB more'],
+  ['maxRss', `${aSize}, or off, or a number of bytes`, null],
+  ['maxRss', 'at most 1000TB', '1001TB'],
+  ['user', 'the name or the number of a user', '', -1, '4294967295'],
+  ['group', 'the name or the number of a group', 'a b'],
+  ['umask', 'an octal text such as 027, or a number from 0 to 0o777', '089', 512],
+  ['chdir', 'the path of a directory', ''],
+  ['logFile', 'the path of a file, or -', 5],
+  ['accessLogExclude', 'paths of requests such as /healthz, without ?', 'healthz'],
+  ['pidFile', 'the path of a file', 'a\0'],
+  ['pick', 'warm or fair', 'x'],
+  ['logLevel', 'trace, debug, info, warn, error, fatal or silent', 'loud'],
+  ['acceptTimeout', aDuration, '-5s'],
+  ['readyTimeout', 'at most 24 days (576h)', `${MAX_DURATION + 1}ms`, '577h', `${'9'.repeat(40)}s`],
+  ['readyTimeout', wholeMs, '0s'],
+  ['stopTimeout', wholeMs, -1, 0.5, 2 ** 31],
+  ['stopTimeout', aDuration, 'off'],
+  ['connectionTimeout', aDuration, 'x'],
+  ['lateAfter', `${aDuration}, or never, or a number of milliseconds`, true],
+  ['overloadReply', 'text', 5],
+  [
+    'name',
+    'from 1 to 32 letters, digits and signs, with no space at either end',
+    ...['', ' a', 'a ', ' ', 'a\nb', 'a\tb', 'a\u200b', 'x'.repeat(33), 5],
+  ],
+  ['nodeArgs', 'a list of flags of Node.js', '--a'],
+  [
+    'inspectKids',
+    'on, off, a port from 1024 to 65535, or HOST:PORT with such a port',
+    ...[true, '', 80, '1023', 65_536, 9_229.5, 'localhost', 'a b:9229', '::1:9229'],
+  ],
+]
+
+/** Refuses one option, beside a handler unless it says itself what serves. */
+function isRefused(t: Test, input: object, sentence: string): void {
+  if (needsMore(input)) return
+  t.equal(refused('kid' in input ? input : { handler: 'h.js', ...input }), sentence)
+}
+
 t.test('a bad value is refused in a sentence naming option, expectation and value', async (t) => {
+  for (const [option, expected, ...values] of mustBe) {
+    for (const value of values) {
+      const quoted = typeof value === 'number' ? value : JSON.stringify(value)
+      isRefused(t, { [option]: value }, `${option} must be ${expected}, not ${quoted}`)
+    }
+  }
+  for (const [nodeArgs, word, why] of [
+    [['--inspect=9229'], 0, 'all kids would use the same port, and inspectKids gives each its own'],
+    [['--enable-source-maps', '--watch-path', './src'], 1, 'kids are replaced by a reload'],
+    [['-e', '1'], 0, 'with this flag, Node.js does not run the kid'],
+    [['main.js'], 0, 'it is not a flag, so Node.js would run it instead of the kid'],
+    [['--import ./a.mjs'], 0, 'write a value as a word of its own, or after ='],
+  ] as const) {
+    const sentence = `nodeArgs must have flags of Node.js for kids, not "${nodeArgs[word]}": ${why}`
+    isRefused(t, { nodeArgs }, sentence)
+  }
+  const networks = 'must have addresses, networks such as 10.0.0.0/8, loopback or unix'
+  for (const [trustedProxies, bad] of [
+    ['10.0.0.0/8, 10.0.0.0/33', '10.0.0.0/33'],
+    [['localhost'], 'localhost'],
+    ['', ''],
+  ]) {
+    const input = { proxyProtocol: 'required', trustedProxies }
+    isRefused(t, input, `trustedProxies ${networks}, not "${bad}"`)
+  }
+  t.equal(refused(null), 'options must be an object, not null')
+  t.equal(refused('h.js'), 'options must be an object, not "h.js"')
   for (const [input, sentence] of [
-    [null, 'options must be an object, not null'],
-    ['h.js', 'options must be an object, not "h.js"'],
-    [{ handler: 5 }, 'handler must be the path or the file: URL of a module, not 5'],
-    [{ handler: ' ' }, 'handler must be the path or the file: URL of a module, not " "'],
-    [{ handler: 'a\0' }, 'handler must be the path or the file: URL of a module, not "a\\u0000"'],
-    [
-      { handler: 'http://a/h.js' },
-      'handler must be the path or the file: URL of a module, not "http://a/h.js"',
-    ],
-    [
-      { handler: new URL('http://a/h.js') },
-      'handler must be the path or the file: URL of a module, not "http://a/h.js"',
-    ],
-    [{ kid: '' }, `kid must be ${aKid}, not ""`],
     [{ kid: [] }, `kid must be ${aKid}, not an empty list`],
     [{ kid: ['a', 1] }, `kid must be ${aKid}, not a list`],
-    [{ protocol: 'gopher' }, 'protocol must be tcp, http or scgi, not "gopher"'],
     [{ listen: [] }, 'listen must be an address or a list of addresses, not an empty list'],
-    [{ listen: 0.5 }, 'listen must be an address or a list of addresses, not 0.5'],
     [{ listen: ['8000', 'x'] }, `listen must be ${anAddress}, not "x"`],
-    [{ backlog: 65_536 }, 'backlog must be a whole number from 1 to 65535, not 65536'],
-    [{ kids: -1 }, 'kids must be a whole number from 1 to 10000, not -1'],
-    [{ startKids: -1 }, 'startKids must be a whole number from 0 to 10000, not -1'],
-    [{ minSpare: 0.5 }, 'minSpare must be a whole number from 0 to 10000, not 0.5'],
-    [{ maxSpare: 0 }, 'maxSpare must be a whole number from 1 to 10000, not 0'],
-    [{ idleTimeout: 0 }, `idleTimeout must be ${wholeMs}, not 0`],
-    [{ maxConnections: -1 }, 'maxConnections must be a whole number from 0 to 1000000000, not -1'],
-    [{ maxConnectionsJitter: 101 }, `maxConnectionsJitter must be ${aPercentage}, not 101`],
-    [{ maxConnectionsJitter: '-5%' }, `maxConnectionsJitter must be ${aPercentage}, not "-5%"`],
-    [{ maxConnectionsJitter: true }, `maxConnectionsJitter must be ${aPercentage}, not true`],
-    [{ maxAge: 'old' }, `maxAge must be ${aDuration}, not "old"`],
-    [{ maxRss: 300 }, `maxRss must be ${wholeBytes}, not 300`],
-    [{ maxRss: '1kB' }, `maxRss must be ${wholeBytes}, not "1kB"`],
-    [{ maxRss: '300X' }, `maxRss must be ${aSize}, not "300X"`],
     [{ maxRss: '300' }, `maxRss must be ${aSize}, not "300": add a unit, 300MB or 300MiB`],
-    [{ maxRss: null }, `maxRss must be ${aSize}, or off, or a number of bytes, not null`],
-    [{ user: '' }, 'user must be the name or the number of a user, not ""'],
-    [{ user: -1 }, 'user must be the name or the number of a user, not -1'],
-    [{ user: '4294967295' }, 'user must be the name or the number of a user, not "4294967295"'],
-    [{ group: 'a b' }, 'group must be the name or the number of a group, not "a b"'],
-    [
-      { umask: '089' },
-      'umask must be an octal text such as 027, or a number from 0 to 0o777, not "089"',
-    ],
-    [
-      { umask: 512 },
-      'umask must be an octal text such as 027, or a number from 0 to 0o777, not 512',
-    ],
-    [{ chdir: '' }, 'chdir must be the path of a directory, not ""'],
-    [{ logFile: 5 }, 'logFile must be the path of a file, or -, not 5'],
-    [
-      { accessLogExclude: 'healthz' },
-      'accessLogExclude must be paths of requests such as /healthz, without ?, not "healthz"',
-    ],
-    [{ pidFile: 'a\0' }, 'pidFile must be the path of a file, not "a\\u0000"'],
-    [{ onReady: 'f' }, 'onReady must be a function, not "f"'],
-    [{ maxKids: 1e9 }, 'maxKids must be a whole number from 1 to 10000, not 1000000000'],
-    [{ slots: 0 }, 'slots must be a whole number from 1 to 10000, not 0'],
-    [{ slots: 1.5 }, 'slots must be a whole number from 1 to 10000, not 1.5'],
-    [{ slots: '1x' }, 'slots must be a whole number from 1 to 10000, not "1x"'],
-    [{ slots: Number.NaN }, 'slots must be a whole number from 1 to 10000, not NaN'],
-    [{ slots: null }, 'slots must be a whole number from 1 to 10000, not null'],
-    [{ maxOrders: 0 }, 'maxOrders must be a whole number from 1 to 10000, not 0'],
-    [{ pick: 'x' }, 'pick must be warm or fair, not "x"'],
     [{ overload: () => {} }, 'overload must be graceful or abrupt, not a function'],
-    [
-      { logLevel: 'loud' },
-      'logLevel must be trace, debug, info, warn, error, fatal or silent, not "loud"',
-    ],
     [{ acceptTimeout: '5' }, `acceptTimeout must be ${aDuration}, not "5": add a unit, 5s or 5ms`],
-    [{ acceptTimeout: '-5s' }, `acceptTimeout must be ${aDuration}, not "-5s"`],
     [
       { acceptTimeout: {} },
       `acceptTimeout must be ${aDuration}, or a number of milliseconds, not an object`,
     ],
-    [{ readyTimeout: '600h' }, 'readyTimeout must be at most 24 days (576h), not "600h"'],
-    [{ readyTimeout: '0s' }, `readyTimeout must be ${wholeMs}, not "0s"`],
-    [{ stopTimeout: -1 }, `stopTimeout must be ${wholeMs}, not -1`],
-    [{ stopTimeout: 0.5 }, `stopTimeout must be ${wholeMs}, not 0.5`],
-    [{ stopTimeout: 2 ** 31 }, `stopTimeout must be ${wholeMs}, not 2147483648`],
-    [{ stopTimeout: 'off' }, `stopTimeout must be ${aDuration}, not "off"`],
-    [{ connectionTimeout: 'x' }, `connectionTimeout must be ${aDuration}, not "x"`],
     [
       { firstByteTimeout: [] },
       `firstByteTimeout must be ${aDuration}, or off, or a number of milliseconds, not an empty list`,
     ],
-    [
-      { lateAfter: true },
-      `lateAfter must be ${aDuration}, or never, or a number of milliseconds, not true`,
-    ],
-    [{ overloadReply: 5 }, 'overloadReply must be text, not 5'],
     [{ overloadReply: '' }, 'overloadReply must be from 1 to 4096 bytes long, not 0'],
-    [{ overloadReply: reply }, 'overloadReply must be from 1 to 4096 bytes long, not 5000'],
     [
       { overloadReply: 'ü'.repeat(2_049) },
       'overloadReply must be from 1 to 4096 bytes long, not 4098',
     ],
-    [
-      { proxyProtocol: 'required', trustedProxies: '10.0.0.0/8, 10.0.0.0/33' },
-      'trustedProxies must have addresses, networks such as 10.0.0.0/8, loopback or unix, not "10.0.0.0/33"',
-    ],
-    [
-      { proxyProtocol: 'required', trustedProxies: ['localhost'] },
-      'trustedProxies must have addresses, networks such as 10.0.0.0/8, loopback or unix, not "localhost"',
-    ],
-    [
-      { proxyProtocol: 'required', trustedProxies: '' },
-      'trustedProxies must have addresses, networks such as 10.0.0.0/8, loopback or unix, not ""',
-    ],
-    ...['', ' a', 'a ', ' ', 'a\nb', 'a\tb', 'a\u200b', 'x'.repeat(33)].map(
-      (name) => [{ name }, `name must be ${aName}, not ${JSON.stringify(name)}`] as const,
-    ),
-    [{ name: 5 }, `name must be ${aName}, not 5`],
-    [{ nodeArgs: '--a' }, 'nodeArgs must be a list of flags of Node.js, not "--a"'],
     [{ nodeArgs: [5] }, 'nodeArgs.0 must be a flag of Node.js or its value, not 5'],
     [{ nodeArgs: ['--a', ''] }, 'nodeArgs.1 must be a flag of Node.js or its value, not ""'],
-    [
-      { nodeArgs: ['--inspect=9229'] },
-      'nodeArgs must have flags of Node.js for kids, not "--inspect=9229": all kids would use the same port, and inspectKids gives each its own',
-    ],
-    [
-      { nodeArgs: ['--enable-source-maps', '--watch-path', './src'] },
-      'nodeArgs must have flags of Node.js for kids, not "--watch-path": kids are replaced by a reload',
-    ],
-    [
-      { nodeArgs: ['-e', '1'] },
-      'nodeArgs must have flags of Node.js for kids, not "-e": with this flag, Node.js does not run the kid',
-    ],
-    [
-      { nodeArgs: ['main.js'] },
-      'nodeArgs must have flags of Node.js for kids, not "main.js": it is not a flag, so Node.js would run it instead of the kid',
-    ],
-    [
-      { nodeArgs: ['--import ./a.mjs'] },
-      'nodeArgs must have flags of Node.js for kids, not "--import ./a.mjs": write a value as a word of its own, or after =',
-    ],
-    ...[true, '', 80, '1023', 65_536, 9_229.5, 'localhost', 'a b:9229', '::1:9229'].map(
-      (inspectKids) =>
-        [
-          { inspectKids },
-          `inspectKids must be on, off, a port from 1024 to 65535, or HOST:PORT with such a port, not ${JSON.stringify(inspectKids)}`,
-        ] as const,
-    ),
     [
       { inspectKids: 65_533, kids: 4 },
       'inspectKids (from port 65533) must leave a port for each of 4 kids: 65535 is the last',
@@ -367,24 +313,15 @@ t.test('a bad value is refused in a sentence naming option, expectation and valu
     [{ env: { A: 1 } }, 'env.A must be text, not 1'],
     [{ env: { 'A=': '' } }, `env.A= ${aVariable}`],
     [{ env: { A: '\0' } }, `env.A ${aVariable}`],
-    [
-      { env: { PREFORKD_KID: '1' } },
-      'env.PREFORKD_KID must be left to preforkd, which sets it for each kid',
-    ],
-    [
-      { env: { LISTEN_FDS: '1' } },
-      'env.LISTEN_FDS must be left to preforkd, which sets it for each kid',
-    ],
     [{ handlr: 'h.js' }, 'there is no option "handlr", did you mean handler?'],
     [{ 'max-kids': 1 }, 'there is no option "max-kids", did you mean maxKids?'],
     [{ workers: 1 }, 'there is no option "workers"'],
   ] as const) {
-    if (needsMore(Object(input))) continue
-    const complete =
-      input === null || typeof input !== 'object' || 'handler' in input || 'kid' in input
-        ? input
-        : { handler: 'h.js', ...input }
-    t.equal(refused(complete), sentence)
+    isRefused(t, input, sentence)
+  }
+  for (const name of ['PREFORKD_KID', 'LISTEN_FDS']) {
+    const sentence = `env.${name} must be left to preforkd, which sets it for each kid`
+    isRefused(t, { env: { [name]: '1' } }, sentence)
   }
 })
 

@@ -1,7 +1,6 @@
-/** Sizes of memory: the units, what is refused, and how a size is written. */
+/** Sizes of memory: the units, and how a size is written. What is refused is in parse.test.ts. */
 
 import t from 'tap'
-import { UsageError } from '../../src/errors.js'
 import { formatSize, MAX_SIZE, parseSize } from '../../src/options/sizes.js'
 
 t.test('a size has a decimal or a binary unit', async (t) => {
@@ -25,20 +24,6 @@ t.test('a size has a decimal or a binary unit', async (t) => {
     ['64mb', 64_000_000],
   ] as const) {
     t.equal(parseSize(text), size, text)
-  }
-})
-
-t.test('what is no size is refused in one sentence', async (t) => {
-  const aSize = 'a size with a unit, such as 300MB or 1GiB'
-  for (const [text, sentence] of [
-    ['', `maxRss must be ${aSize}, not ""`],
-    ['300', `maxRss must be ${aSize}, not "300": add a unit, 300MB or 300MiB`],
-    ['300X', `maxRss must be ${aSize}, not "300X"`],
-    ['-1GB', `maxRss must be ${aSize}, not "-1GB"`],
-    ['1 GB more', `maxRss must be ${aSize}, not "1 GB more"`],
-    ['1001TB', 'maxRss must be at most 1000TB, not "1001TB"'],
-  ] as const) {
-    t.throws(() => parseSize(text, 'maxRss'), new UsageError(sentence), text)
   }
 })
 

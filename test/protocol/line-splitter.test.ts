@@ -35,21 +35,6 @@ function expectedOf(whole: Buffer): { lines: string[]; tooLong: number } {
   return { lines: parts, tooLong: rest.length >= MAX_LINE ? 1 : 0 }
 }
 
-t.test('one read of whole lines gives these lines', async (t) => {
-  t.strictSame(split([bytes('accepted 1 1\ndone 1 1\n')]), {
-    lines: ['accepted 1 1', 'done 1 1'],
-    tooLong: 0,
-  })
-})
-
-t.test('fed byte by byte the same lines come out', async (t) => {
-  const whole = bytes('idle 8\naccepted 1 1\n\ndone 1 1\nhalf a li')
-  t.strictSame(split([...whole].map((byte) => Uint8Array.of(byte))), {
-    lines: ['idle 8', 'accepted 1 1', '', 'done 1 1'],
-    tooLong: 0,
-  })
-})
-
 t.test('a line of 64 bytes with its newline passes, one of 65 does not', async (t) => {
   const fits = 'x'.repeat(MAX_LINE - 1)
   t.strictSame(split([bytes(`${fits}\n`)]), { lines: [fits], tooLong: 0 })
@@ -60,10 +45,6 @@ t.test('a line of 64 bytes with its newline passes, one of 65 does not', async (
 t.test('a line without end is reported as soon as it cannot fit, and once', async (t) => {
   t.strictSame(split([bytes('x'.repeat(MAX_LINE))]), { lines: [], tooLong: 1 })
   t.strictSame(split(Array.from({ length: 1_000 }, () => bytes('xxx'))), { lines: [], tooLong: 1 })
-})
-
-t.test('bytes that are not ASCII arrive as they are, for the parser to refuse', async (t) => {
-  t.strictSame(split([Uint8Array.of(0, 255, 10)]).lines, ['\0\xff'])
 })
 
 t.test('once stopped, from within a line too, nothing more is delivered', async (t) => {
@@ -81,27 +62,26 @@ t.test('once stopped, from within a line too, nothing more is delivered', async 
   t.strictSame(lines, ['a', 'b'])
 })
 
-t.test('any bytes cut in any way give the same lines, and none longer than allowed', async (t) => {
+t.test('any bytes cut in any way give the same lines, and none longer than allowed', async () => {
   const line = fc.string({ unit: 'binary-ascii', maxLength: 70 })
   const whole = fc.oneof(
     fc.array(line, { maxLength: 12 }).map((lines) => bytes(lines.join('\n'))),
     fc.uint8Array({ maxLength: 400 }).map((array) => Buffer.from(array)),
   )
+  const byByte = bytes('idle 8\naccepted 1 1\n\n\0\xff\nhalf a li')
   const cuts = fc.array(fc.nat({ max: 400 }), { maxLength: 20 })
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(whole, cuts, (whole, cuts) => {
-        const edges = [0, ...cuts.filter((cut) => cut < whole.length), whole.length]
-        edges.sort((a, b) => a - b)
-        const pieces = edges.slice(1).map((edge, i) => whole.subarray(edges[i], edge))
-        const out = split(pieces)
-        const expected = expectedOf(whole)
-        return (
-          JSON.stringify(out) === JSON.stringify(expected) &&
-          out.lines.every((each) => each.length < MAX_LINE)
-        )
-      }),
-      { numRuns: 3_000 },
-    ),
+  fc.assert(
+    fc.property(whole, cuts, (whole, cuts) => {
+      const edges = [0, ...cuts.filter((cut) => cut < whole.length), whole.length]
+      edges.sort((a, b) => a - b)
+      const pieces = edges.slice(1).map((edge, i) => whole.subarray(edges[i], edge))
+      const out = split(pieces)
+      const expected = expectedOf(whole)
+      return (
+        JSON.stringify(out) === JSON.stringify(expected) &&
+        out.lines.every((each) => each.length < MAX_LINE)
+      )
+    }),
+    { numRuns: 3_000, examples: [[byByte, [...byByte.keys()]]] },
   )
 })

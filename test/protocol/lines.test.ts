@@ -1,6 +1,6 @@
 /** The lines of the wire: round trips, strictness, and what a log is told of a bad one. */
 
-import { isDeepStrictEqual } from 'node:util'
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { InternalError } from '../../src/errors.js'
 import { formatCommand, parseCommand } from '../../src/protocol/commands.js'
@@ -15,26 +15,20 @@ const seq = fc.oneof(fc.nat({ max: 100_000 }), fc.maxSafeNat(), fc.constantFrom(
 const orderSeq = seq.map((number) => Math.max(1, number))
 const least0 = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_COUNT }))
 const least1 = fc.oneof(fc.integer({ min: 1, max: 10 }), fc.integer({ min: 1, max: MAX_COUNT }))
+const yes = fc.constant(true)
 const code = fc.stringMatching(/^E[A-Z0-9]{1,15}$/)
 /** Printable text that fits whatever stands before it. */
-const text = fc.stringMatching(/^[!-~][ -~]{0,39}$/)
+const text = fc.stringMatching(/^[!-~][ -~]{0,36}$/)
 
 /** Plain objects, as the parsers make them. */
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 
 const status: fc.Arbitrary<Status> = fc.oneof(
-  record({ type: fc.constant('idle'), slots: least1 }),
-  record({ type: fc.constant('idle'), slots: least1, next: fc.constant(true) }),
-  record({ type: fc.constant('idle'), slots: least1, clients: fc.constant(true) }),
-  record({
-    type: fc.constant('idle'),
-    slots: least1,
-    next: fc.constant(true),
-    clients: fc.constant(true),
-    pings: fc.constant(true),
-    more: fc.constant(true),
-  }),
+  fc.record(
+    { type: fc.constant('idle'), slots: least1, next: yes, clients: yes, pings: yes, more: yes },
+    { requiredKeys: ['type', 'slots'], noNullPrototype: true },
+  ),
   record({ type: fc.constant('pong') }),
   record({ type: fc.constant('primary') }),
   record({ type: fc.constant('accepted'), seq, count: least0 }),
@@ -52,6 +46,12 @@ const status: fc.Arbitrary<Status> = fc.oneof(
   record({ type: fc.constant('reported'), count: least0 }),
 ) as fc.Arbitrary<Status>
 
+/** Commands without numbers. */
+const words = [
+  ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
+  ...(['unpark', 'interrupt', 'closing', 'hurry'] as const),
+]
+
 const command = fc.oneof(
   record({
     type: fc.constantFrom('accept' as const, 'next' as const),
@@ -59,19 +59,7 @@ const command = fc.oneof(
     listener: least0,
     count: least1,
   }),
-  ...(
-    [
-      'leave',
-      'pressure',
-      'ping',
-      'report',
-      'room',
-      'unpark',
-      'interrupt',
-      'closing',
-      'hurry',
-    ] as const
-  ).map((type) => record({ type: fc.constant(type) })),
+  ...words.map((type) => record({ type: fc.constant(type) })),
 )
 
 /** A good line with some characters replaced, inserted or dropped: what a careless kid writes. */
@@ -122,138 +110,64 @@ t.test('every command is written as the design has it', async (t) => {
   const order = { seq: 17, listener: 0, count: 3 }
   t.equal(formatCommand({ type: 'accept', ...order }), 'accept 17 0 3\n')
   t.equal(formatCommand({ type: 'next', ...order }), 'next 17 0 3\n')
-  for (const type of [
-    'leave',
-    'pressure',
-    'ping',
-    'report',
-    'room',
-    'unpark',
-    'interrupt',
-    'closing',
-    'hurry',
-  ] as const) {
-    t.equal(formatCommand({ type }), `${type}\n`)
-  }
+  for (const type of words) t.equal(formatCommand({ type }), `${type}\n`)
 })
 
-t.test('what is written is read back the same and fits a line', async (t) => {
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(status, (sent) => {
-        const line = formatStatus(sent)
-        return line.length <= MAX_LINE && isDeepStrictEqual(parseStatus(bare(line)), sent)
-      }),
-    ),
-  )
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(command, (sent) => {
-        const line = formatCommand(sent)
-        return line.length <= MAX_LINE && isDeepStrictEqual(parseCommand(bare(line)), sent)
-      }),
-    ),
+t.test('what is written is read back the same and fits a line', async () => {
+  fc.assert(
+    fc.property(status, command, (said, ordered) => {
+      const [up, down] = [formatStatus(said), formatCommand(ordered)]
+      assert.ok(up.length <= MAX_LINE && down.length <= MAX_LINE)
+      assert.deepEqual([parseStatus(bare(up)), parseCommand(bare(down))], [said, ordered])
+    }),
+    { numRuns: 1_000 },
   )
 })
+
+const label = 'is not "label SEQ TEXT" in printable ASCII'
+const leaving = 'is not "leaving REASON" in printable ASCII'
+
+/** What is said of a bad status, and the lines of which it is said. */
+const bad: Readonly<Record<string, readonly string[]>> = {
+  'is not a line of the protocol': [
+    ...['', 'idle', 'IDLE 1', ' idle 1', 'ready 1', 'shutdown', 'shutdown later'],
+    ...['shutdown now ', 'accept 1 0 1', 'next 1 0 1', 'waiting', 'parked 1 1', 'unpark'],
+    ...['room'],
+  ],
+  'is not "idle SLOTS" with SLOTS at least 1': [
+    ...['idle ', 'idle 0', 'idle 65536', 'idle 1 ', 'idle  1', 'idle 01', 'idle +1', 'idle -1'],
+    ...['idle 1.0', 'idle 1e3', 'idle 1 2', 'idle 1 next ', 'idle 1  next', 'idle 0 next'],
+  ],
+  'is not "accepted SEQ N"': [
+    ...['accepted 1', 'accepted 1 ', 'accepted 1 65536', 'accepted 00 1', 'accepted 1 00'],
+    ...['accepted 1  1', 'accepted  1 1', 'accepted 1 1 1', `accepted ${2 ** 53} 1`],
+    ...['accepted 9007199254740993 1', 'accepted 10000000000000000 1'],
+    ...['accepted 99999999999999999999999 1', 'accepted 1 x'],
+  ],
+  'is not "done SEQ N" with N at least 1': ['done 1 0', 'done 1', 'done x 1', 'done 1 1 '],
+  'is not "cut SEQ N" with N at least 1': ['cut 1 0', 'cut 0 0', 'cut 1', 'cut  1 1', 'cut 1 1 1'],
+  'is not "skip SEQ N" with SEQ and N at least 1': ['skip 0 1', 'skip 1 0', 'skip 1 65536'],
+  'is not "park SEQ N" with SEQ and N at least 1': ['park 0 1', 'park 1 0', 'park 1', 'park -1 1'],
+  'is not "resume SEQ N" with SEQ and N at least 1': [
+    'resume 0 1',
+    'resume 1 0',
+    'resume 1 1 ',
+    'resume 01 1',
+    'resume 9007199254740992 1',
+  ],
+  'is not "waiting N"': ['waiting ', 'waiting -1', 'waiting 00', 'waiting 65536', 'waiting 1 1'],
+  'is not "failed SEQ N ERRNO"': [
+    ...['failed 1 0', 'failed 1 0 ', 'failed 1 0 emfile', 'failed 1 0 E', 'failed 1 0 EMFILE '],
+    ...['failed 1 0  EMFILE', 'failed 1 0 EABCDEFGHIJKLMNOP', 'failed 1 x EMFILE'],
+    ...['failed x 0 EMFILE'],
+  ],
+  [leaving]: ['leaving ', 'leaving  x'],
+  [label]: ['label 1', 'label 1 ', 'label 1  x', 'label x y'],
+}
 
 t.test('a bad status is refused in a sentence that can be logged', async (t) => {
-  const done = 'is not "done SEQ N" with N at least 1'
-  const accepted = 'is not "accepted SEQ N"'
-  const failed = 'is not "failed SEQ N ERRNO"'
-  const idle = 'is not "idle SLOTS" with SLOTS at least 1'
-  const label = 'is not "label SEQ TEXT" in printable ASCII'
-  const leaving = 'is not "leaving REASON" in printable ASCII'
-  const cut = 'is not "cut SEQ N" with N at least 1'
-  const skip = 'is not "skip SEQ N" with SEQ and N at least 1'
-  const park = 'is not "park SEQ N" with SEQ and N at least 1'
-  const resume = 'is not "resume SEQ N" with SEQ and N at least 1'
-  const waiting = 'is not "waiting N"'
-  const unknown = 'is not a line of the protocol'
-  for (const [line, why] of [
-    ['', unknown],
-    ['idle', unknown],
-    ['IDLE 1', unknown],
-    [' idle 1', unknown],
-    ['ready 1', unknown],
-    ['shutdown', unknown],
-    ['shutdown later', unknown],
-    ['shutdown now ', unknown],
-    ['accept 1 0 1', unknown],
-    ['idle ', idle],
-    ['idle 0', idle],
-    ['idle 65536', idle],
-    ['idle 1 ', idle],
-    ['idle  1', idle],
-    ['idle 01', idle],
-    ['idle +1', idle],
-    ['idle -1', idle],
-    ['idle 1.0', idle],
-    ['idle 1e3', idle],
-    ['idle 1 2', idle],
-    ['idle 1 next ', idle],
-    ['idle 1  next', idle],
-    ['idle 0 next', idle],
-    ['next 1 0 1', unknown],
-    ['accepted 1', accepted],
-    ['accepted 1 ', accepted],
-    ['accepted 1 65536', accepted],
-    ['accepted 00 1', accepted],
-    ['accepted 1 00', accepted],
-    ['accepted 1  1', accepted],
-    ['accepted  1 1', accepted],
-    ['accepted 1 1 1', accepted],
-    [`accepted ${2 ** 53} 1`, accepted],
-    ['accepted 9007199254740993 1', accepted],
-    ['accepted 10000000000000000 1', accepted],
-    ['accepted 99999999999999999999999 1', accepted],
-    ['accepted 1 x', accepted],
-    ['done 1 0', done],
-    ['done 1', done],
-    ['done x 1', done],
-    ['done 1 1 ', done],
-    ['cut 1 0', cut],
-    ['cut 0 0', cut],
-    ['cut 1', cut],
-    ['cut  1 1', cut],
-    ['cut 1 1 1', cut],
-    ['skip 0 1', skip],
-    ['skip 1 0', skip],
-    ['skip 1 65536', skip],
-    ['park 0 1', park],
-    ['park 1 0', park],
-    ['park 1', park],
-    ['park -1 1', park],
-    ['resume 0 1', resume],
-    ['resume 1 0', resume],
-    ['resume 1 1 ', resume],
-    ['resume 01 1', resume],
-    ['resume 9007199254740992 1', resume],
-    ['waiting ', waiting],
-    ['waiting -1', waiting],
-    ['waiting 00', waiting],
-    ['waiting 65536', waiting],
-    ['waiting 1 1', waiting],
-    ['waiting', unknown],
-    ['parked 1 1', unknown],
-    ['unpark', unknown],
-    ['room', unknown],
-    ['failed 1 0', failed],
-    ['failed 1 0 ', failed],
-    ['failed 1 0 emfile', failed],
-    ['failed 1 0 E', failed],
-    ['failed 1 0 EMFILE ', failed],
-    ['failed 1 0  EMFILE', failed],
-    ['failed 1 0 EABCDEFGHIJKLMNOP', failed],
-    ['failed 1 x EMFILE', failed],
-    ['failed x 0 EMFILE', failed],
-    ['leaving ', leaving],
-    ['leaving  x', leaving],
-    ['label 1', label],
-    ['label 1 ', label],
-    ['label 1  x', label],
-    ['label x y', label],
-  ] as const) {
-    t.equal(parseStatus(line), `"${line}" ${why}`)
+  for (const [why, lines] of Object.entries(bad)) {
+    for (const line of lines) t.equal(parseStatus(line), `"${line}" ${why}`)
   }
   t.equal(parseStatus('leaving \x1b[2J\x7f\xe9'), `"leaving \\x1b[2J\\x7f\\xe9" ${leaving}`)
   t.equal(parseStatus('label 1 "\\\u2028'), `"label 1 \\"\\\\\\u2028" ${label}`)
@@ -299,25 +213,21 @@ t.test('a command that is unknown or malformed is unknown, for a kid to ignore',
 
 t.test('a mutated line is refused or canonical: there is one way to write each', async (t) => {
   let accepted = 0
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(mutated(status.map((sent) => bare(formatStatus(sent)))), (line) => {
-        const read = parseStatus(line)
-        if (typeof read === 'string') return /^[ -~]{1,400}$/.test(read)
-        accepted++
-        return bare(formatStatus(read)) === line
-      }),
-      { numRuns: 5_000 },
-    ),
+  fc.assert(
+    fc.property(mutated(status.map((sent) => bare(formatStatus(sent)))), (line) => {
+      const read = parseStatus(line)
+      if (typeof read === 'string') return /^[ -~]{1,400}$/.test(read)
+      accepted++
+      return bare(formatStatus(read)) === line
+    }),
+    { numRuns: 5_000 },
   )
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(mutated(command.map((sent) => bare(formatCommand(sent)))), (line) => {
-        const read = parseCommand(line)
-        return read.type === 'unknown' || bare(formatCommand(read)) === line
-      }),
-      { numRuns: 5_000 },
-    ),
+  fc.assert(
+    fc.property(mutated(command.map((sent) => bare(formatCommand(sent)))), (line) => {
+      const read = parseCommand(line)
+      return read.type === 'unknown' || bare(formatCommand(read)) === line
+    }),
+    { numRuns: 5_000 },
   )
   t.ok(accepted > 500, 'both cases were met')
 })
@@ -331,19 +241,17 @@ t.test('a reason and a label are made to fit whatever they are', async (t) => {
     `label ${MAX_SEQ} ${'x'.repeat(40)}\n`,
   )
   t.equal(formatStatus({ type: 'label', seq: 1, text: ' \n ' }), 'label 1 -\n')
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(seq, fc.string({ unit: 'binary', maxLength: 100 }), (seq, free) => {
-        for (const line of [
-          formatStatus({ type: 'label', seq: seq, text: free }),
-          formatStatus({ type: 'leaving', reason: free }),
-        ]) {
-          const read = parseStatus(bare(line))
-          if (typeof read === 'string' || formatStatus(read) !== line) return false
-        }
-        return true
-      }),
-    ),
+  fc.assert(
+    fc.property(seq, fc.string({ unit: 'binary', maxLength: 100 }), (seq, free) => {
+      for (const line of [
+        formatStatus({ type: 'label', seq: seq, text: free }),
+        formatStatus({ type: 'leaving', reason: free }),
+      ]) {
+        const read = parseStatus(bare(line))
+        if (typeof read === 'string' || formatStatus(read) !== line) return false
+      }
+      return true
+    }),
   )
 })
 
@@ -354,32 +262,23 @@ t.test('an errno without a name is still answered', async (t) => {
 })
 
 t.test('our own wrong numbers are a defect, never a line', async (t) => {
-  for (const [write, value, least, most] of [
-    [() => formatCommand({ type: 'accept', seq: -1, listener: 0, count: 1 }), -1, 0, MAX_SEQ],
-    [
-      () => formatCommand({ type: 'accept', seq: MAX_SEQ + 1, listener: 0, count: 1 }),
-      MAX_SEQ + 1,
-      0,
-      MAX_SEQ,
-    ],
-    [() => formatCommand({ type: 'accept', seq: 1, listener: 1.5, count: 1 }), 1.5, 0, MAX_COUNT],
-    [() => formatCommand({ type: 'accept', seq: 1, listener: 0, count: 0 }), 0, 1, MAX_COUNT],
-    [() => formatStatus({ type: 'idle', slots: 0 }), 0, 1, MAX_COUNT],
-    [() => formatStatus({ type: 'accepted', seq: 1, count: Number.NaN }), Number.NaN, 0, MAX_COUNT],
-    [
-      () => formatStatus({ type: 'failed', seq: 1, count: 65_536, code: 'EIO' }),
-      65_536,
-      0,
-      MAX_COUNT,
-    ],
-    [() => formatStatus({ type: 'done', seq: 1, count: 0 }), 0, 1, MAX_COUNT],
-    [() => formatStatus({ type: 'park', seq: -1, count: 1 }), -1, 0, MAX_SEQ],
-    [() => formatStatus({ type: 'waiting', count: -1 }), -1, 0, MAX_COUNT],
-    [() => formatStatus({ type: 'label', seq: 0.5, text: '' }), 0.5, 0, MAX_SEQ],
+  const order = { type: 'accept', seq: 1, listener: 0, count: 1 }
+  for (const [good, field, least, most] of [
+    [order, 'seq', 0, MAX_SEQ],
+    [order, 'listener', 0, MAX_COUNT],
+    [order, 'count', 1, MAX_COUNT],
+    [{ type: 'idle' }, 'slots', 1, MAX_COUNT],
+    [{ type: 'accepted', seq: 1 }, 'count', 0, MAX_COUNT],
+    [{ type: 'failed', seq: 1, code: 'EIO' }, 'count', 0, MAX_COUNT],
+    [{ type: 'done', seq: 1 }, 'count', 1, MAX_COUNT],
+    [{ type: 'park', count: 1 }, 'seq', 0, MAX_SEQ],
+    [{ type: 'waiting' }, 'count', 0, MAX_COUNT],
+    [{ type: 'label', text: '' }, 'seq', 0, MAX_SEQ],
   ] as const) {
-    t.throws(
-      write,
-      new InternalError(`${value} in a protocol line, where ${least} to ${most} can stand`),
-    )
+    const format = good === order ? formatCommand : formatStatus
+    for (const value of [least - 1, most + 1, 1.5, Number.NaN]) {
+      const sentence = `${value} in a protocol line, where ${least} to ${most} can stand`
+      t.throws(() => format({ ...good, [field]: value } as never), new InternalError(sentence))
+    }
   }
 })

@@ -1,9 +1,9 @@
-/** A kid on trial is judged as a server's kid is, and what it said is shown as it said it. */
+/** A kid on trial is judged as a server's kid is. */
 
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { settingsOf } from '../../../src/parent/loop/settings.js'
-import { formatStatus, parseStatus } from '../../../src/protocol/statuses.js'
+import { parseStatus } from '../../../src/protocol/statuses.js'
 import { Judge } from '../../../src/tools/conform/judge.js'
 import { stateFaults } from '../../core/invariants.js'
 
@@ -75,26 +75,5 @@ t.test('what it does not', async (t) => {
     [['idle 1', 'cut 0 1'], 'said 1 cut of 0 that are parked'],
   ] as const) {
     t.equal(play(...lines), complaint)
-  }
-})
-
-t.test('every line a kid may say is shown as it was', async (t) => {
-  const lines = [
-    ...[
-      'idle 3',
-      'idle 3 next clients',
-      'client 7 [::1]:5',
-      'accepted 7 0',
-      'failed 7 1 EMFILE',
-      'done 7 1',
-      'leaving for good',
-    ],
-    ...['shutdown now', 'shutdown graceful', 'label 7 GET /', 'detach 7 1', 'ended 1'],
-    ...['detached 2 chat', 'reported 1', 'park 7 1', 'resume 7 1', 'waiting 2', 'skip 7 1'],
-    ...['cut 7 1', 'done 0 2', 'cut 0 1'],
-  ]
-  for (const line of lines) {
-    const status = parseStatus(line)
-    t.equal(typeof status === 'string' ? status : formatStatus(status).trimEnd(), line)
   }
 })

@@ -2,7 +2,6 @@
 
 import t from 'tap'
 import { parseFlags } from '../../../src/cli/flags.js'
-import { UsageError } from '../../../src/errors.js'
 import {
   checkGrants,
   type LabTexts,
@@ -14,20 +13,10 @@ import { shapeNames } from '../../../src/tools/herd/shapes.js'
 import { cellsOf } from '../../../src/tools/herd/show/figures.js'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
 import { formatTables, sparkline } from '../../../src/tools/herd/table.js'
+import { refusal } from '../../options/refusal.js'
 import { sampleRun } from './show/sample.js'
 
 const read = (texts: LabTexts) => readLabOptions(texts, () => 7)
-
-/** The sentence that something is refused with. */
-function refusal(act: () => unknown): string {
-  try {
-    act()
-  } catch (error) {
-    if (error instanceof UsageError) return error.message
-    throw error
-  }
-  return 'not refused'
-}
 
 t.test('without flags it runs everything', async (t) => {
   t.strictSame(read({}), {
@@ -81,25 +70,16 @@ t.test('what cannot be is refused in a sentence that names the flag', async (t) 
 })
 
 t.test('too few descriptors or ports are said before anything starts', async (t) => {
-  const trickle = read({ shapes: 'trickle', kids: '64' })
-  const enough = { descriptors: 448, ports: 64 }
+  const said = (shapes: string, kids: string, descriptors: number, ports: number) =>
+    refusal(() => checkGrants(read({ shapes, kids }), { descriptors, ports }))
+  t.equal(said('trickle', '64', 448, 64), 'not refused')
   t.equal(
-    refusal(() => checkGrants(trickle, enough)),
-    'not refused',
-  )
-  t.equal(
-    refusal(() => checkGrants(trickle, { ...enough, descriptors: 447 })),
+    said('trickle', '64', 447, 64),
     'herd needs 448 descriptors for 64 kids and 32 connections, but the limit is 447: raise it (ulimit -n)',
   )
-  t.match(
-    refusal(() =>
-      checkGrants(read({ shapes: 'sweep', kids: '1' }), { ...enough, descriptors: 447 }),
-    ),
-    /^herd needs 448 descriptors for 64 kids/,
-    'the sweep has its own kids',
-  )
+  t.match(said('sweep', '1', 447, 64), /^herd needs 448 descriptors for 64 kids/, 'its own kids')
   t.equal(
-    refusal(() => checkGrants(trickle, { ...enough, ports: 63 })),
+    said('trickle', '64', 448, 63),
     'herd needs 64 local ports for 32 connections, but there are 63: widen net.ipv4.ip_local_port_range',
   )
 })

@@ -1,22 +1,16 @@
 /** The lab as a whole: it sees the herd where there is one, leaves nobody behind, and keeps what it has when it is ended. */
 
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { kidsOf } from '../../../src/tools/herd/lab/processes.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
-import { isAlive, patience, until } from '../../harness/processes.js'
+import { isAlive, patience, until, withEnvironment } from '../../harness/processes.js'
 import { Run, refused } from '../../harness/run.js'
+import { shortDirectory } from '../../system/observe.js'
 
 /** A busy machine is no fault of the lab's. */
 const limit = 120_000
-
-function directory(t: Test): string {
-  const path = mkdtempSync(join(tmpdir(), 'preforkd-herd-'))
-  t.teardown(() => rmSync(path, { recursive: true }))
-  return path
-}
 
 function linesOf(out: string): ResultLine[] {
   const file = join(out, 'results.jsonl')
@@ -29,19 +23,16 @@ function measurements(out: string): MeasurementLine[] {
   return linesOf(out).filter((line) => line.type === 'measurement')
 }
 
+function allServed(t: Test, lines: readonly MeasurementLine[]): void {
+  for (const { connections, failed, kidsAccepted, strategy, kids } of lines) {
+    const all = kidsAccepted.reduce((sum, count) => sum + count, 0)
+    t.match({ failed, all }, { failed: 0, all: connections }, `${strategy}, ${kids}: all served`)
+  }
+}
+
 /** Everything of the lab's that runs, whoever its parent is: its environment names memory that the lab has open. */
 function leftOf(lab: number): number[] {
-  const mark = `/proc/${lab}/fd/`
-  return readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name))
-    .map(Number)
-    .filter((pid) => {
-      try {
-        return readFileSync(`/proc/${pid}/environ`, 'latin1').includes(mark) && isAlive(pid)
-      } catch {
-        return false
-      }
-    })
+  return withEnvironment(`/proc/${lab}/fd/`)
 }
 
 t.test(
@@ -49,7 +40,7 @@ t.test(
   async (t) => {
     const grow = ['poll', 'epoll']
     const stay = ['accept', 'epollexclusive', 'reuseport', 'command', 'queue']
-    const out = join(directory(t), 'new')
+    const out = join(shortDirectory(t), 'new')
     const strategies = ['--strategies', [...grow, ...stay].join()]
     const size = ['--shapes', 'trickle', '--kids', '1,8', '--rounds', '1', '--seconds', '0.1']
     const run = new Run(t, ['herd', ...strategies, ...size, '--seed', '1', '--out', out])
@@ -59,9 +50,8 @@ t.test(
     const missing = linesOf(out).filter((line) => line.type === 'unavailable')
     for (const { strategy, reason } of missing) t.comment(`${strategy} is not tried: ${reason}`)
     t.equal(found.length, 2 * (grow.length + stay.length - missing.length))
-    for (const { connections, failed, kidsAccepted, strategy, kids, queueDepth } of found) {
-      const all = kidsAccepted.reduce((sum, count) => sum + count, 0)
-      t.match({ failed, all }, { failed: 0, all: connections }, `${strategy}, ${kids}: all served`)
+    allServed(t, found)
+    for (const { connections, strategy, kids, queueDepth } of found) {
       t.ok(connections > 0, `${strategy}, ${kids}: ${connections} connections`)
       const known = queueDepth.length > 0 && queueDepth.length <= 200
       t.ok(known, `${strategy}, ${kids}: ${queueDepth.length} looks at the queue`)
@@ -87,7 +77,7 @@ t.test(
 )
 
 t.test('interrupted, it tells and keeps what it has', async (t) => {
-  const out = directory(t)
+  const out = shortDirectory(t)
   const load = ['--kids', '2', '--rounds', '100', '--seconds', '0.1', '--shapes', 'trickle,burst']
   const run = new Run(t, ['herd', '--strategies', 'queue,preforkd', ...load, '--out', out])
   let size = 0
@@ -105,13 +95,7 @@ t.test('interrupted, it tells and keeps what it has', async (t) => {
   t.match(run.stderr, /interrupted; this is what there is/)
   t.match(run.stdout, /\ntrickle, 2 kids: /)
   t.ok(existsSync(join(out, 'report.html')))
-  for (const { failed, connections, kidsAccepted } of measurements(out)) {
-    t.equal(failed, 0)
-    t.equal(
-      kidsAccepted.reduce((sum, count) => sum + count, 0),
-      connections,
-    )
-  }
+  allServed(t, measurements(out))
   const sentence = `--out ${out} has a results.jsonl already: choose another directory`
   await refused(t, ['herd', '--out', out], 2, sentence)
 })

@@ -201,8 +201,6 @@ t.test(
   async (t) => {
     process.env.MIGRATE_SECRET = 'hidden'
     t.teardown(() => delete process.env.MIGRATE_SECRET)
-    const { MIGRATE_SECRET, MIGRATE_GONE } = { MIGRATE_SECRET: 1, MIGRATE_GONE: 1 }
-    t.ok(MIGRATE_SECRET && MIGRATE_GONE)
     const text = `const { env } = process
     console.log('this does not get into the configuration')
     module.exports = [{

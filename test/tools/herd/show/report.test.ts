@@ -1,9 +1,8 @@
 /** The report from sample lines: well-formed, with its tables and warnings; files that are none of ours; the verdict. */
 
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { PreforkdError, UsageError } from '../../../../src/errors.js'
 import type { ResultLine, RunLine } from '../../../../src/tools/herd/results.js'
 import { baselineOf, cellsOf, metrics, ratioOf } from '../../../../src/tools/herd/show/figures.js'
@@ -16,17 +15,12 @@ import { writeReport } from '../../../../src/tools/herd/show/write-report.js'
 import { runShowing } from '../../../../src/tools/herd/showing.js'
 import { strategyNames } from '../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../src/tools/herd/table.js'
+import { shortDirectory } from '../../../system/observe.js'
 import { measurement, run, sampleRun, timeline } from './sample.js'
 import { find, type Node, parseXml } from './xml.js'
 
 function page(lines: readonly [RunLine, ...ResultLine[]]): Node {
   return parseXml(reportOf(lines))
-}
-
-function directory(t: Test): string {
-  const path = mkdtempSync(join(tmpdir(), 'preforkd-report-'))
-  t.teardown(() => rmSync(path, { recursive: true, force: true }))
-  return path
 }
 
 function refusal(work: () => unknown): string {
@@ -178,15 +172,16 @@ t.test('the verdict is made from the figures', async (t) => {
   t.match(verdictOf([]), /^This run is too small/)
 })
 
+const fileOf = (lines: readonly object[]) =>
+  lines.map((line) => `${JSON.stringify(line)}\n`).join('')
+
 t.test('what is written is read back, whatever was in it', async (t) => {
   const lines = sampleRun(1)
-  const text = `${lines.map((line) => JSON.stringify(line)).join('\n')}\n`
-  t.strictSame(parseResults(text, 'f'), lines)
-  t.equal(
-    parseResults(text.trimEnd(), 'f').length,
-    lines.length,
-    'the last end of line may be missing',
-  )
+  t.strictSame(parseResults(fileOf(lines), 'f'), lines)
+  const { format, ...first } = run
+  t.equal(format, 1)
+  // The first release had no format, and the last end of line may be missing.
+  t.strictSame(parseResults(JSON.stringify(first), 'f'), [first])
 })
 
 t.test('a run that saw no queue is drawn without one', async (t) => {
@@ -194,12 +189,6 @@ t.test('a run that saw no queue is drawn without one', async (t) => {
   t.ok(seen.queueDepth.length > 0)
   t.match(page([run, seen]).text, 'Queue depth over time')
   t.notMatch(page([run, { ...seen, queueDepth: [] }]).text, 'Queue depth over time')
-})
-
-t.test('a run of the first release, which had no format, is read', async (t) => {
-  const { format, ...first } = run
-  t.equal(format, 1)
-  t.strictSame(parseResults(JSON.stringify(first), 'f'), [first])
 })
 
 t.test('a file that is none of ours is refused by line', async (t) => {
@@ -238,7 +227,7 @@ t.test('a file that is none of ours is refused by line', async (t) => {
 t.test(
   'the files: a page, its plots and no others of ours; what cannot be written is said',
   async (t) => {
-    const into = directory(t)
+    const into = shortDirectory(t)
     const out = join(into, 'new')
     t.equal(writeReport(out, sampleRun(1)), join(out, 'report.html'))
     t.strictSame(readdirSync(out).sort(), ['plots', 'report.html'])
@@ -258,14 +247,9 @@ t.test(
 )
 
 t.test('herd report reads a file and draws beside it', async (t) => {
-  const into = directory(t)
+  const into = shortDirectory(t)
   const file = join(into, 'results.jsonl')
-  writeFileSync(
-    file,
-    `${sampleRun(1)
-      .map((line) => JSON.stringify(line))
-      .join('\n')}\n`,
-  )
+  writeFileSync(file, fileOf(sampleRun(1)))
   const written = t.capture(process.stdout, 'write')
   const shown = runShowing({ show: 'report', file })
   written.restore()

@@ -38,7 +38,7 @@ export const run: RunLine = {
 }
 
 /** Switches of kids and of the parent per connection, roughly those of the reference table. */
-export function switchesOf(strategy: StrategyName, kids: number): [number, number] {
+function switchesOf(strategy: StrategyName, kids: number): [number, number] {
   switch (strategy) {
     case 'poll':
     case 'epoll':

@@ -129,23 +129,11 @@ t.test(
   'rates are for a second, never below zero, and unknown for a kid that has just come',
   async (t) => {
     const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
-    const before = sample({
-      costs: new Map([
-        [1, cost],
-        [2, nothing],
-      ]),
-    })
+    // Of the processes 1, 2 and so on.
+    const costs = (...all: Cost[]) => new Map(all.map((each, at) => [at + 1, each]))
+    const before = sample({ costs: costs(cost, nothing) })
     const after = sample({
-      ...{
-        at: 1500,
-        costs: new Map([
-          [1, nothing],
-          [2, cost],
-          [3, cost],
-        ]),
-        overflows: 2,
-        drops: 3,
-      },
+      ...{ at: 1500, costs: costs(nothing, cost, cost), overflows: 2, drops: 3 },
       listeners: [{ inode: 1, address: '[::1]:80', depth: 7 }],
     })
     t.strictSame(ratesOf(2, before, after), {
