@@ -8,14 +8,13 @@ const sound = { shut: 0, blocking: 0, backlog: 8, SO_LINGER: -1, TCP_DEFER_ACCEP
 
 const its = { shut: 0, blocking: 1, backlog: 511, SO_LINGER: 0, TCP_DEFER_ACCEPT: 1 }
 
-/** What is found of a listener that was sound, whether kids accept there as they are ordered, and what was done to it. */
+/**
+ * What is found of a listener that was sound, whether kids accept there as they are ordered, and what was done to it.
+ * Each single change is made to a real listener in the tests of the guard.
+ */
 const looks: [what: string, found: Partial<typeof sound>, commanded: boolean, done: string[]][] = [
   ['a sound listener is left alone', {}, true, []],
-  ['it was shut down', { shut: 1 }, true, ['shut']],
   ['it has no backlog then, and gets it with the rest', { shut: 1, backlog: -22 }, true, ['shut']],
-  ['it was made to block', { blocking: 1 }, true, ['blocking']],
-  ['it lingers', { SO_LINGER: 0 }, true, ['SO_LINGER']],
-  ['it defers', { TCP_DEFER_ACCEPT: 1 }, true, ['TCP_DEFER_ACCEPT']],
   ['several at once', { blocking: 1, backlog: 0 }, true, ['blocking', 'backlog']],
   ['a backlog that the system does not tell', { backlog: -95 }, true, []],
   ['a server that accepts by itself chooses all', its, false, []],

@@ -5,7 +5,7 @@ import { parseOptions } from '../../src/options/parse.js'
 import type { KidNumbers } from '../../src/parent/kids/spawn/wanted-kid.js'
 import { Actions, type Commander } from '../../src/parent/loop/actions.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
-import { realWorld } from '../../src/parent/loop/world.js'
+import { realWorld, type World } from '../../src/parent/loop/world.js'
 import { lookAt, until } from '../harness/processes.js'
 
 test('if many kids are killed at once, and one dies before its turn, nobody hears of its end first', async (t) => {
@@ -65,4 +65,26 @@ test('a command that does not reach its kid is told, with the number of its orde
   actions.perform({ type: 'leave', kid: 1 })
   const unsent = { type: 'unsent', kid: 1, why: 'gone' }
   t.strictSame(told, [{ ...unsent, seq: 5 }, unsent])
+})
+
+// Each kill takes the kernel a while.
+test('of twelve kids that are killed at once, five die in a turn', async (t) => {
+  const turns: (() => void)[] = []
+  let killed = 0
+  const actions = new Actions(
+    { listeners: [], condemn: () => {} } as Partial<Commander> as Commander,
+    {
+      news: ({ type }) => void (type === 'kill' && killed++),
+    } as Partial<ParentEvents> as ParentEvents,
+    { setImmediate: (next: () => void) => void turns.push(next) } as Partial<World> as World,
+  )
+  for (let kid = 1; kid <= 12; kid++) {
+    actions.perform({ type: 'kill', kid, reason: 'hangs', detail: '' })
+  }
+  const after = [killed]
+  for (let next = turns.shift(); next !== undefined; next = turns.shift()) {
+    next()
+    after.push(killed)
+  }
+  t.strictSame(after, [5, 10, 12, 12])
 })

@@ -41,37 +41,23 @@ test('lines are passed on whole, however they come', async (t) => {
   t.strictSame(of('stderr'), [{ stream: 'stderr', text: 'other' }])
 })
 
-test('a character that comes in two pieces is one', async (t) => {
-  const { texts, stdout, output, stderr } = listening(t)
-  const bytes = Buffer.from('ü€\n')
-  for (const byte of bytes) stdout.write(Buffer.from([byte]))
-  stdout.end(Buffer.from([0xff, 0x0a]))
-  stderr.end()
-  await output.end()
-  t.strictSame(texts(), ['ü€', '\ufffd'])
-})
-
-test('what cannot be seen is escaped, but tabs', async (t) => {
+test('what cannot be seen is escaped, but tabs; characters are whole, and a line is cut at 8 KB', async (t) => {
   const { texts, stdout, stderr, output } = listening(t)
-  stdout.write('\x1b[31mred\x07\ta\rb\x00\x7f\u009b\n')
+  for (const byte of [...Buffer.from('ü€\n'), 0xff, 0x0a]) stdout.write(Buffer.of(byte))
+  for (let i = 0; i < 10; i++) stdout.write('x'.repeat(1_000))
+  stdout.write('\n\x1b[31mred\x07\ta\rb\x00\x7f\u009b\n')
   stdout.end(
     '\u202egnol\u202c zero\u200bwidth\u2028\u{e0041} soft\u00ad \ufeff\u3164\u061c äß€漢🙂\n',
   )
   stderr.end()
   await output.end()
   t.strictSame(texts(), [
+    'ü€',
+    '\ufffd',
+    `${'x'.repeat(8_192)} (cut: 1808 more bytes)`,
     '\\x1b[31mred\\x07\ta\\x0db\\x00\\x7f\\x9b',
     '\\u{202e}gnol\\u{202c} zero\\u{200b}width\\u{2028}\\u{e0041} soft\\xad \\u{feff}\\u{3164}\\u{61c} äß€漢🙂',
   ])
-})
-
-test('a line is cut at 8 KB, and what follows it is a line of its own', async (t) => {
-  const { texts, stdout, stderr, output } = listening(t)
-  for (let i = 0; i < 10; i++) stdout.write('x'.repeat(1_000))
-  stdout.end('\nnext\n')
-  stderr.end()
-  await output.end()
-  t.strictSame(texts(), [`${'x'.repeat(8_192)} (cut: 1808 more bytes)`, 'next'])
 })
 
 /** How many lines were passed on, and how many of them only in a count. */
@@ -135,6 +121,12 @@ test('before it is up the first lines are kept back', async (t) => {
   t.equal(lines.length, 50)
 })
 
+function logging(options = {}) {
+  const said: Record<string, unknown>[] = []
+  const write = (line: string) => said.push(JSON.parse(line))
+  return { said, log: pino({ level: 'trace', ...options }, { write }) }
+}
+
 /** Logs what a kid has written, as a server does. */
 function write(log: Logger, kid: number, stream: OutputLine['stream'], text: string): void {
   const [level, fields, message] = outputLine(kid, { stream, text })
@@ -142,13 +134,7 @@ function write(log: Logger, kid: number, stream: OutputLine['stream'], text: str
 }
 
 test('in the log a line has its kid and stream, and a record of its own logger its level', async (t) => {
-  const said: Record<string, unknown>[] = []
-  const log = pino(
-    { level: 'trace', base: null, timestamp: false },
-    {
-      write: (line: string) => said.push(JSON.parse(line)),
-    },
-  )
+  const { said, log } = logging({ base: null, timestamp: false })
   write(log, 3, 'stdout', 'hello')
   write(log, 3, 'stderr', 'oh')
   write(log, 3, 'stdout', '{"level":50,"msg":"no","a":1}')
@@ -192,8 +178,7 @@ test('the records of other loggers keep their fields, and none that was seen van
 })
 
 test('on a terminal the line of a kid begins with its number', async (t) => {
-  const said: Record<string, unknown>[] = []
-  const log = pino({ level: 'trace' }, { write: (line: string) => said.push(JSON.parse(line)) })
+  const { said, log } = logging()
   log.error({ kid: 1 }, 'kid 1 died')
   write(log, 1, 'stdout', 'kid 1 died')
   write(log, 1, 'stdout', '{"level":50,"msg":"kid 1 died","stream":"","kid":2}')

@@ -2,7 +2,6 @@
 
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
-import type { Options } from '../../src/options/registry.js'
 import { type KidEnd, KidProcess } from '../../src/parent/kids/kid-process.js'
 import { until } from '../harness/processes.js'
 
@@ -10,10 +9,7 @@ import { until } from '../harness/processes.js'
 const quiet = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']
 
 function spawned(t: Test, env: Record<string, string> = {}) {
-  return spawnedWith(t, parseOptions({ kid: quiet, env }))
-}
-
-function spawnedWith(t: Test, options: Options) {
+  const options = parseOptions({ kid: quiet, env })
   const heard: string[] = []
   const ends: KidEnd[] = []
   const process = new KidProcess(

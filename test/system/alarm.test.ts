@@ -3,9 +3,9 @@
 import t, { type Test } from 'tap'
 import { Alarm } from '../../src/system/alarm.js'
 import { hold } from '../harness/processes.js'
-import { leavesNothingOpen, someTurns, until } from './observe.js'
+import { sameDescriptors, someTurns, until } from './observe.js'
 
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 const never = Number.POSITIVE_INFINITY
 const after = (milliseconds: number) => performance.now() + milliseconds
 
@@ -54,3 +54,5 @@ t.test('one that has rung and was stopped before its turn does not come', async 
   alarm.set(after(60_000))
   alarm.close()
 })
+
+t.test('no descriptor is left open', nothingIsLeft)

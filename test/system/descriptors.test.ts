@@ -27,10 +27,10 @@ import { errnoName, negated, orThrow } from '../../src/system/errno.js'
 import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
 import { until } from '../harness/processes.js'
-import { flagsOf, leavesNothingOpen, shortDirectory } from './observe.js'
+import { flagsOf, sameDescriptors, shortDirectory } from './observe.js'
 import { pipe } from './sockets.js'
 
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 
 t.test(
   'a pipe is close-on-exec and blocking at both ends, until it is told otherwise',
@@ -238,3 +238,5 @@ os.kill(locker, 9)`
   if (holder.exitCode === null) await once(holder, 'exit')
   close(readFd)
 })
+
+t.test('no descriptor is left open', nothingIsLeft)

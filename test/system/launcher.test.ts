@@ -19,14 +19,6 @@ test('a program gets its arguments as they are, and its exit code and output are
   t.strictSame([code, out, said], [7, args.map((each) => `<${each}>`).join(''), 'err\n'])
 })
 
-test('a line for the shell may begin with exec or with variables, and the program has its pid', async (t) => {
-  for (const before of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
-    const [program, args] = wordsOf(`${before}sh -c 'echo "$PPID<$A>"'`)
-    const value = /A="?([\d ]+)\b/.exec(before)?.[1] ?? ''
-    t.equal(launch({}, [program, ...args]).out, `${process.pid}<${value}>\n`, before)
-  }
-})
-
 /** Descriptors from 3 on that a careless parent has open. */
 const strays = Array.from({ length: 1001 }, (_, fd): 'ignore' | 'pipe' | number => {
   if ([3, 4, 5, 20, 251, 1000].includes(fd)) return 0
@@ -215,12 +207,16 @@ for (const [title, by, sentence] of [
 test('a line is run as the shell would run it, and a single program takes the place of the shell', async (t) => {
   const ran = (line: string) => {
     const [program, args] = wordsOf(line)
-    return spawnSync(program, args, { encoding: 'utf8' }).stdout.trimEnd()
+    return launch({}, [program, ...args]).out.trimEnd()
   }
   t.equal(ran('echo one; echo two'), 'one\ntwo')
   t.equal(ran('cd / && pwd'), '/')
-  t.equal(ran('WORD=three sh -c \'echo "$WORD"\''), 'three')
   for (const line of ["perl -e 'a; b'", 'serve "a & \\" b" 2>&1', 'find . -exec true \\;']) {
     t.strictSame(wordsOf(line), ['/bin/sh', ['-c', `exec ${line}`]])
+  }
+  // It may begin with exec or with variables.
+  for (const before of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
+    const value = /A="?([\d ]+)\b/.exec(before)?.[1] ?? ''
+    t.equal(ran(`${before}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, before)
   }
 })

@@ -16,10 +16,10 @@ import {
 import { openListener } from '../../src/system/sockets/new-listener.js'
 import { openListeners } from '../../src/system/sockets/open-listeners.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
-import { client, flagsOf, leavesNothingOpen, openDescriptors, until } from './observe.js'
+import { client, flagsOf, openDescriptors, sameDescriptors, until } from './observe.js'
 import { anyPort, connection, listening, portOf, queued } from './sockets.js'
 
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 
 t.test(
   'port 0 becomes the real port, the name stays, and all is close-on-exec and non-blocking',
@@ -189,3 +189,5 @@ t.test('the system calls trust their caller but refuse what does not convert', a
   t.equal(binding.getPeerName(-1), negated('EBADF'))
   t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
 })
+
+t.test('no descriptor is left open', nothingIsLeft)

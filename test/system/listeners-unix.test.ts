@@ -25,15 +25,15 @@ import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
 import {
   client,
   hangUp,
-  leavesNothingOpen,
   openDescriptors,
+  sameDescriptors,
   shortDirectory,
   soon,
   until,
 } from './observe.js'
 import { listening, queued } from './sockets.js'
 
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 const skip = process.getuid?.() !== 0 && 'needs root'
 
 function at(path: string, mode?: number) {
@@ -230,3 +230,5 @@ t.test(
     }
   },
 )
+
+t.test('no descriptor is left open', nothingIsLeft)

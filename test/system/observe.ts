@@ -1,6 +1,5 @@
 /** What the tests of src/system look at: descriptors, their flags, the loop's handles; and bounded waiting. */
 
-import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -14,14 +13,14 @@ import { descriptorsOf, patience, within } from '../harness/processes.js'
 /** The open descriptors of this process and what they are. */
 export const openDescriptors = () => descriptorsOf()
 
-/** Fails if other descriptors are open after the tests of a file than now. The file must have its process to itself. */
-export function leavesNothingOpen(t: Pick<Test, 'teardown'>): void {
+/** A last test: the same descriptors are open as now. The file must have its process to itself. */
+export function sameDescriptors(): (t: Test) => Promise<void> {
   const before = openDescriptors()
-  t.teardown(async () => {
+  return async (t) => {
     // What stays open is named below.
     await until(() => openDescriptors().length <= before.length).catch(() => {})
-    assert.deepEqual(openDescriptors(), before)
-  })
+    t.strictSame(openDescriptors(), before)
+  }
 }
 
 /** The flags of a descriptor as the kernel shows them. */

@@ -72,12 +72,8 @@ test('a kid is refused what no kid needs, and nothing else', { skip }, async (t)
   const program = build(t)
   const { out } = launch({ identity, seccomp: true }, [program])
   t.strictSame(outcomes(out), { ...refused, ...allowed })
-})
-
-test('a kid that wants its parent to trace it is killed', { skip }, async (t) => {
-  const program = build(t)
   const { signal } = launch({ identity, seccomp: true }, [program, 'traceme'])
-  t.equal(signal, 'SIGSYS')
+  t.equal(signal, 'SIGSYS', 'one that wants its parent to trace it is killed')
 })
 
 /** As a filter of systemd may do. With -D the tracer gets out of the way, and the launcher is our own. */

@@ -7,9 +7,9 @@ import { negated } from '../../src/system/errno.js'
 import { Watch } from '../../src/system/watch.js'
 import {
   collect,
-  leavesNothingOpen,
   openDescriptors,
   pollHandles,
+  sameDescriptors,
   someTurns,
   soon,
   until,
@@ -17,7 +17,7 @@ import {
 import { pipe } from './sockets.js'
 
 const before = openDescriptors()
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 const handlesBefore = pollHandles()
 const buffer = Buffer.alloc(64)
 
@@ -145,3 +145,5 @@ t.test('a closed watch gives back its handle and its closure', async (t) => {
     return refs.every((ref) => ref.deref() === undefined)
   })
 })
+
+t.test('no descriptor is left open', nothingIsLeft)

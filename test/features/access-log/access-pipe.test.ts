@@ -1,10 +1,11 @@
 /** The pipe of the access log: a kid that never waits for it, and a parent that believes nothing. */
 
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import { AccessPipe } from '../../../src/features/access-log/kid/access-pipe.js'
 import { linesOfKid, readLines } from '../../../src/parent/kids/line-pipe.js'
-import { close, openPipe, read, setNonBlocking, write } from '../../../src/system/descriptors.js'
+import { openPipe, read, setNonBlocking, write } from '../../../src/system/descriptors.js'
 import { until } from '../../harness/processes.js'
+import { pipe } from '../../system/sockets.js'
 
 test('what no kid of ours writes is escaped and cut', async (t) => {
   const heard: string[] = []
@@ -27,11 +28,16 @@ test('what no kid of ours writes is escaped and cut', async (t) => {
   }
 })
 
-test('a kid that ends waits for its parent a while, and says what it could not write', async (t) => {
-  const { readFd, writeFd } = openPipe()
+/** The end of a kid, and the lines that it says it has lost. */
+function ofKid(t: Test) {
+  const { readFd, writeFd } = pipe(t)
   setNonBlocking(readFd, true)
   const lost: number[] = []
-  const pipe = new AccessPipe(writeFd, (lines) => lost.push(lines))
+  return { readFd, lost, pipe: new AccessPipe(writeFd, (lines) => lost.push(lines)) }
+}
+
+test('a kid that ends waits for its parent a while, and says what it could not write', async (t) => {
+  const { readFd, pipe, lost } = ofKid(t)
   const line = `${'x'.repeat(1_023)}\n`
   // 64 of them fill the pipe.
   for (let number = 0; number < 100; number++) pipe.write(line)
@@ -54,15 +60,10 @@ test('a kid that ends waits for its parent a while, and says what it could not w
   await written
   pipe.end()
   t.strictSame(lost, [36], 'nothing more')
-  close(readFd)
-  close(writeFd)
 })
 
 test('a kid whose pipe is full keeps some lines, loses the others, and says so', async (t) => {
-  const { readFd, writeFd } = openPipe()
-  setNonBlocking(readFd, true)
-  const lost: number[] = []
-  const pipe = new AccessPipe(writeFd, (lines) => lost.push(lines))
+  const { readFd, pipe, lost } = ofKid(t)
   const line = (number: number) => `${String(number).padStart(4_090)}\n`
   // A pipe has room for 16 of them, and 64 wait.
   for (let number = 0; number < 1_100; number++) pipe.write(line(number))
@@ -79,6 +80,4 @@ test('a kid whose pipe is full keeps some lines, loses the others, and says so',
   const numbers = text.trim().split('\n').map(Number)
   t.strictSame(numbers, [...numbers.keys()], 'the first ones have come, in order')
   t.equal(numbers.length + (lost[0] as number), 1_100)
-  close(readFd)
-  close(writeFd)
 })

@@ -8,7 +8,14 @@ import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
 import { ListenError } from '../../../src/errors.js'
 import type { HandedSocket } from '../../../src/features/handed-in/handed.js'
-import { formatListenAddress, parseListenAddress } from '../../../src/options/listen-address.js'
+import { handedIn } from '../../../src/features/handed-in/in-parent.js'
+import {
+  formatListenAddress,
+  type ListenAddress,
+  parseListenAddress,
+} from '../../../src/options/listen-address.js'
+import { parseOptions } from '../../../src/options/parse.js'
+import { openAll } from '../../../src/parent/server/open-all.js'
 import { binding } from '../../../src/system/binding.js'
 import { accept, close, openPipe, setNonBlocking } from '../../../src/system/descriptors.js'
 import {
@@ -20,16 +27,15 @@ import {
   client,
   flagsOf,
   hangUp,
-  leavesNothingOpen,
   openDescriptors,
+  sameDescriptors,
   shortDirectory,
   soon,
   until,
 } from '../../system/observe.js'
 import { portOf, queued } from '../../system/sockets.js'
-import { openWithHanded, openWithHandedInProgram } from './with-handed.js'
 
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 
 /** As if systemd had handed them in. */
 function handed(...sockets: (readonly [fd: number, name?: string])[]): HandedSocket[] {
@@ -56,6 +62,16 @@ function only(listeners: readonly Listener[]): Listener {
   const [first, ...more] = listeners
   if (first === undefined || more.length > 0) throw new Error(`${listeners.length} listeners`)
   return first
+}
+
+/** Opens listeners as a server does, with these sockets handed in. */
+async function openWithHanded(
+  listen: readonly ListenAddress[],
+  sockets?: readonly HandedSocket[],
+): Promise<Listener[]> {
+  const options = { ...parseOptions({ handler: 'none' }), listen, backlog: 8 }
+  const all = await openAll(options, undefined, handedIn(sockets))
+  return all.map(({ listener }) => listener)
 }
 
 function adopt(address: string, sockets: readonly HandedSocket[] = []): Promise<Listener[]> {
@@ -275,19 +291,23 @@ t.test(
   async (t) => {
     const program = `
     import { readdirSync, readFileSync } from 'node:fs'
-  ${openWithHandedInProgram}
+    import { handedIn } from './.tap/src/features/handed-in/in-parent.js'
     import { parseListenAddress } from './.tap/src/options/listen-address.js'
+    import { parseOptions } from './.tap/src/options/parse.js'
+    import { openAll } from './.tap/src/parent/server/open-all.js'
+    const options = (text) => ({ ...parseOptions({ handler: 'none' }), listen: [parseListenAddress(text)] })
+    const adopt = (text, sockets) => openAll(options(text), undefined, handedIn(sockets))
     const flags = (fd) => /flags:\\s+(\\d+)/.exec(readFileSync('/proc/self/fdinfo/' + fd, 'utf8'))[1]
     const before = flags(0)
     const open = () => readdirSync('/proc/self/fd').length
     const count = open()
     const wrong = { fd: 999, name: '', source: 'UPSTART_FDS' }
     try {
-      await openWithHanded([parseListenAddress('systemd')], [{ ...wrong, fd: 0 }, wrong])
+      await adopt('systemd', [{ ...wrong, fd: 0 }, wrong])
     } catch (error) {
       if (open() !== count) throw error
     }
-    const [listener] = await openWithHanded([parseListenAddress('fd:0')])
+    const [{ listener }] = await adopt('fd:0')
     console.log(JSON.stringify({ before, after: flags(listener.fd), listener }))
   `
     const fd = tcp()
@@ -308,3 +328,5 @@ t.test(
     close(fd)
   },
 )
+
+t.test('no descriptor is left open', nothingIsLeft)

@@ -4,6 +4,7 @@ import t from 'tap'
 import { UsageError } from '../../../src/errors.js'
 import { parseHanded, takeHanded } from '../../../src/features/handed-in/handed.js'
 import fc from '../../fast-check.js'
+import { refusal } from '../../options/refusal.js'
 
 const pid = 4711
 const ours = { LISTEN_PID: '4711' }
@@ -56,68 +57,41 @@ t.test('what was meant for another process is ignored, however wrong it is', asy
   }
 })
 
+const refused = (env: Record<string, string>) => refusal(() => parseHanded(env, pid))
+
 t.test('a malformed value is refused in a sentence with the variable and the value', async (t) => {
-  const count = 'LISTEN_FDS must be a number from 0 to 1024, not '
-  const numbers = 'UPSTART_FDS must have descriptors from 0 to 1048575, separated by spaces, not '
-  const pairs =
-    'SERVER_STARTER_PORT must have ADDRESS=DESCRIPTOR for each socket, separated by semicolons, not '
-  for (const [env, sentence] of [
-    ...['-1', 'abc', '1e9', '', ' 1', '1025', '0x1', '99999999999'].map(
-      (text) => [{ ...ours, LISTEN_FDS: text }, count + JSON.stringify(text)] as const,
-    ),
-    ...['abc', '', '-1', '47 11', '12345678901'].map(
-      (text) =>
-        [
-          { LISTEN_PID: text, LISTEN_FDS: '1' },
-          `LISTEN_PID must be the number of a process, not ${JSON.stringify(text)}`,
-        ] as const,
-    ),
-    ...['a', 'a:b:c', ''].map(
-      (text) =>
-        [
-          { ...ours, LISTEN_FDS: '2', LISTEN_FDNAMES: text },
-          `LISTEN_FDNAMES must have as many names as LISTEN_FDS has sockets, 2, not ${JSON.stringify(text)}`,
-        ] as const,
-    ),
-    ...['a\n', 'x'.repeat(256)].map(
-      (text) =>
-        [
-          { ...ours, LISTEN_FDS: '1', LISTEN_FDNAMES: text },
-          /^LISTEN_FDNAMES must have printable ASCII names of at most 255 characters, not "/,
-        ] as const,
-    ),
-    ...['x', '3,4', '3 -1', '1048576', '3\n'].map(
-      (text) => [{ UPSTART_FDS: text }, numbers + JSON.stringify(text)] as const,
-    ),
-    ...['80', '80=', '=3', '80=x', '80=-1', '80=1048576', '80=3;x', '80=3\n'].map(
-      (text) => [{ SERVER_STARTER_PORT: text }, pairs + JSON.stringify(text)] as const,
-    ),
-    [{ UPSTART_FDS: '3 3' }, 'descriptor 3 is twice in UPSTART_FDS: each socket is handed in once'],
-    [
-      { ...ours, LISTEN_FDS: '1', UPSTART_FDS: '3' },
-      'descriptor 3 is both in LISTEN_FDS and in UPSTART_FDS: each socket is handed in once',
-    ],
-    [{ UPSTART_FDS: '3 '.repeat(1025) }, /^UPSTART_FDS must have at most 1024 sockets, not "3 3/],
-    [{ SERVER_STARTER_PORT: 'x'.repeat(400_000) }, /^SERVER_STARTER_PORT must have at most \d+ /],
+  const must = (name: string, what: string, texts: string[], LISTEN_FDS = '1') => {
+    for (const text of texts) {
+      const said = refused({ ...ours, LISTEN_FDS, [name]: text })
+      t.equal(said, `${name} must ${what}, not ${JSON.stringify(text)}`)
+    }
+  }
+  const counts = ['-1', 'abc', '1e9', '', ' 1', '1025', '0x1', '99999999999']
+  must('LISTEN_FDS', 'be a number from 0 to 1024', counts)
+  must('LISTEN_PID', 'be the number of a process', ['abc', '', '-1', '47 11', '12345678901'])
+  must('LISTEN_FDNAMES', 'have as many names as LISTEN_FDS has sockets, 2', ['a', 'a:b:c', ''], '2')
+  must('LISTEN_FDNAMES', 'have printable ASCII names of at most 255 characters', ['a\n'])
+  const fds = ['x', '3,4', '3 -1', '1048576', '3\n']
+  must('UPSTART_FDS', 'have descriptors from 0 to 1048575, separated by spaces', fds)
+  const pairs = ['80', '80=', '=3', '80=x', '80=-1', '80=1048576', '80=3;x', '80=3\n']
+  const form = 'have ADDRESS=DESCRIPTOR for each socket, separated by semicolons'
+  must('SERVER_STARTER_PORT', form, pairs)
+  const once = 'each socket is handed in once'
+  t.equal(refused({ UPSTART_FDS: '3 3' }), `descriptor 3 is twice in UPSTART_FDS: ${once}`)
+  const both = refused({ ...ours, LISTEN_FDS: '1', UPSTART_FDS: '3' })
+  t.equal(both, `descriptor 3 is both in LISTEN_FDS and in UPSTART_FDS: ${once}`)
+  for (const [name, text, sentence] of [
+    ['LISTEN_FDNAMES', 'x'.repeat(256), /^LISTEN_FDNAMES must have printable ASCII names /],
+    ['UPSTART_FDS', '3 '.repeat(1025), /^UPSTART_FDS must have at most 1024 sockets, not "3 3/],
+    ['SERVER_STARTER_PORT', 'x'.repeat(400_000), /^SERVER_STARTER_PORT must have at most \d+ /],
   ] as const) {
-    const { message, long } = refusal(env)
-    if (typeof sentence === 'string') t.equal(message, sentence)
-    else t.match(message, sentence)
-    t.notOk(long, 'the value is cut')
+    const said = refused({ ...ours, LISTEN_FDS: '1', [name]: text })
+    t.match(said, sentence)
+    t.ok(said.length <= 250, 'the value is cut')
   }
 })
 
-function refusal(env: Record<string, string>): { message: string; long: boolean } {
-  try {
-    parseHanded(env, pid)
-  } catch (error) {
-    if (!(error instanceof UsageError)) throw error
-    return { message: error.message, long: error.message.length > 250 }
-  }
-  return { message: 'not refused', long: false }
-}
-
-t.test('whatever the values, they are read or refused with a usage error', async (t) => {
+t.test('whatever the values, they are read or refused with a usage error', async () => {
   const text = fc.oneof(
     fc.string(),
     fc.array(fc.constantFrom('3', '=', ';', ':', ' ', '-', 'a', '9')).map((all) => all.join('')),
@@ -127,17 +101,15 @@ t.test('whatever the values, they are read or refused with a usage error', async
     { LISTEN_FDS: text, LISTEN_FDNAMES: text, UPSTART_FDS: text, SERVER_STARTER_PORT: text },
     some,
   )
-  t.doesNotThrow(() =>
-    fc.assert(
-      fc.property(record, (env) => {
-        try {
-          return parseHanded({ ...ours, ...env }, pid).every(({ fd }) => Number.isInteger(fd))
-        } catch (error) {
-          return error instanceof UsageError
-        }
-      }),
-      { numRuns: 2_000 },
-    ),
+  fc.assert(
+    fc.property(record, (env) => {
+      try {
+        return parseHanded({ ...ours, ...env }, pid).every(({ fd }) => Number.isInteger(fd))
+      } catch (error) {
+        return error instanceof UsageError
+      }
+    }),
+    { numRuns: 2_000 },
   )
 })
 

@@ -9,21 +9,12 @@ import { until } from '../../harness/processes.js'
 test('each hook is called at its event, with what the event tells', async (t) => {
   const emitter = new EventEmitter()
   const told: unknown[] = []
-  const names = [
-    'onReady',
-    'onSpawn',
-    'onIdle',
-    'onGone',
-    'onRound',
-    'onOverload',
-    'onReload',
-    'onStop',
-  ]
+  const names = ['Ready', 'Spawn', 'Idle', 'Gone', 'Round', 'Overload', 'Reload', 'Stop']
+  const events = names.map((name) => name.toLowerCase())
   const hooks = Object.fromEntries(
-    names.map((name) => [name, (what: unknown) => told.push([name, what])]),
+    names.map((name) => [`on${name}`, (what: unknown) => told.push([name, what])]),
   )
   const detach = attachHooks(emitter, hooks, pino({ level: 'silent' }))
-  const events = ['ready', 'spawn', 'idle', 'gone', 'round', 'overload', 'reload', 'stop']
   events.forEach((event, i) => void emitter.emit(event, i))
   t.strictSame(
     told,

@@ -26,7 +26,7 @@ import { UsageError } from '../../../src/errors.js'
 import { openLog } from '../../../src/features/logs/in-parent.js'
 import { LogFile, openLogFile } from '../../../src/features/logs/log-file.js'
 import { checkSafely } from '../../../src/system/files/safe-files.js'
-import { until } from '../../harness/processes.js'
+import { descriptorsOf, until } from '../../harness/processes.js'
 
 const isRoot = process.getuid?.() === 0
 
@@ -41,6 +41,8 @@ test('lines are appended in order, to a file that others cannot read', async (t)
   t.equal(lines[1_000], 'line 999')
   t.equal(file.dropped, 0)
   const fresh = join(t.testdirName, 'fresh.log')
+  checkSafely(fresh, `logFile ${fresh}`)
+  t.notOk(existsSync(fresh), 'checking creates nothing')
   await openLogFile(fresh).close()
   t.equal(statSync(fresh).mode & 0o007, 0)
 })
@@ -51,12 +53,16 @@ test('a log that is not a plain file with one name is refused and left unchanged
   symlinkSync(at('target'), at('symlink'))
   symlinkSync(at('nowhere'), at('dangling'))
   linkSync(at('target'), at('hardlink'))
-  execFileSync('mkfifo', [at('fifo')])
+  execFileSync('mkfifo', [at('fifo'), at('read')])
+  // Both ends at once, so that nobody waits for anybody.
+  const reader = openSync(at('read'), constants.O_RDWR | constants.O_NONBLOCK)
+  t.teardown(() => closeSync(reader))
   for (const [path, reason] of [
     [at('symlink'), 'it is a symbolic link'],
     [at('dangling'), 'it is a symbolic link'],
     [at('hardlink'), 'it has 2 names (hard links)'],
     [at('fifo'), 'it is not a regular file'],
+    [at('read'), 'it is not a regular file'],
     [at('directory'), 'it is a directory'],
     [at('gone/l.log'), 'its directory does not exist'],
     [at('target/l.log'), 'what should be its directory is none'],
@@ -70,18 +76,6 @@ test('a log that is not a plain file with one name is refused and left unchanged
   t.notOk(existsSync(at('nowhere')))
 })
 
-test('a FIFO that somebody reads is refused too, without waiting', async (t) => {
-  const path = join(t.testdir(), 'fifo')
-  execFileSync('mkfifo', [path])
-  // Both ends at once, so that nobody waits for anybody.
-  const fd = openSync(path, constants.O_RDWR | constants.O_NONBLOCK)
-  t.throws(
-    () => openLogFile(path),
-    new UsageError(`logFile ${path} cannot be used: it is not a regular file`),
-  )
-  t.ok(fd > 2)
-})
-
 test('a place where nothing may be written is refused', {
   skip: isRoot && 'root may write anywhere',
 }, async (t) => {
@@ -91,12 +85,6 @@ test('a place where nothing may be written is refused', {
   t.throws(() => openLogFile(path), refused)
   t.throws(() => checkSafely(path, `logFile ${path}`), refused)
   chmodSync(join(path, '..'), 0o700)
-})
-
-test('checking creates nothing', async (t) => {
-  const path = join(t.testdir(), 'l.log')
-  checkSafely(path, `logFile ${path}`)
-  t.notOk(existsSync(path))
 })
 
 test('after a rotation the same path is a new file, and no line is lost', async (t) => {
@@ -158,18 +146,14 @@ test('a file that cannot be reopened is written on, and the log says why', async
 test('many reopens leave no descriptor behind', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const file = openLogFile(path)
-  const count = () =>
-    execFileSync('ls', [`/proc/${process.pid}/fd`])
-      .toString()
-      .split('\n').length
-  const before = count()
+  const count = () => descriptorsOf().filter((each) => each.endsWith(path)).length
   for (let i = 0; i < 50; i++) {
     file.write(`${i}\n`)
     file.reopen()
   }
   file.write('last\n')
   await until(() => /last/.test(readFileSync(path, 'utf8')), 'the last line')
-  await until(() => count() <= before, 'the old descriptors to close')
+  await until(() => count() === 1, 'the old descriptors to close')
   await file.close()
   t.equal(readFileSync(path, 'utf8').split('\n').length, 52)
 })

@@ -21,17 +21,10 @@ function logsBeyondItsEnd(file?: string) {
 }
 
 t.test('what is logged after the end is dropped, and harms nobody', async (t) => {
-  const { status, stderr } = logsBeyondItsEnd()
-  t.equal(status, 0)
-  t.match(stderr, '"msg":"before"')
-  t.notMatch(stderr, 'after')
-})
-
-t.test('in a file too', async (t) => {
-  const file = join(t.testdir(), 'log')
-  const { status, stderr } = logsBeyondItsEnd(file)
-  t.equal(stderr, '')
-  t.equal(status, 0)
-  t.match(readFileSync(file, 'utf8'), '"msg":"before"')
-  t.notMatch(readFileSync(file, 'utf8'), 'after')
+  for (const file of [undefined, join(t.testdir(), 'log')]) {
+    const { status, stderr } = logsBeyondItsEnd(file)
+    t.equal(status, 0)
+    if (file !== undefined) t.equal(stderr, '')
+    t.match(file === undefined ? stderr : readFileSync(file, 'utf8'), /^.*"msg":"before".*\n$/)
+  }
 })

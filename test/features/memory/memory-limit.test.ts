@@ -20,13 +20,10 @@ function rootWith(t: Test, files: Record<string, string>): string {
 
 const machine = { limit: 8_192_000_000, used: 2_048_000_000 }
 
-t.test('without control groups the memory of the machine counts', async (t) => {
-  t.same(nearestLimit(rootWith(t, {})), machine)
-})
-
 t.test('a system that tells nothing has no limit', async (t) => {
   t.equal(nearestLimit(t.testdir()), undefined)
   t.equal(usableCores(t.testdir()), availableParallelism())
+  t.same(nearestLimit(rootWith(t, {})), machine, 'without control groups the machine counts')
 })
 
 t.test('version 2: files that the kernel can drop are not taken', async (t) => {
@@ -49,7 +46,10 @@ t.test('version 2: memory.high and the groups above count too', async (t) => {
     'sys/fs/cgroup/all/app/memory.current': '100000000',
     'sys/fs/cgroup/all/memory.max': 'max',
   }
-  t.same(nearestLimit(rootWith(t, files)), { limit: 600_000_000, used: 100_000_000 })
+  const root = rootWith(t, files)
+  const top = `${root}/sys/fs/cgroup`
+  t.same(groupFolders('memory', root), [`${top}/all/app`, `${top}/all`, top])
+  t.same(nearestLimit(root), { limit: 600_000_000, used: 100_000_000 })
   const above = {
     'sys/fs/cgroup/all/memory.max': '900000000',
     'sys/fs/cgroup/all/memory.current': '800000000',
@@ -97,10 +97,4 @@ t.test('the smallest quota of processor time counts, and a part of a core as one
   t.equal(usableCores(quotas('100000 100000', 'max 100000')), 1)
   t.equal(usableCores(quotas('max 100000', 'max 100000')), availableParallelism())
   t.equal(usableCores(quotas('99900000 100000', 'max 100000')), availableParallelism())
-})
-
-t.test('the folders are those from the own group to the root', async (t) => {
-  const root = rootWith(t, { 'proc/self/cgroup': '0::/a/b' })
-  const top = `${root}/sys/fs/cgroup`
-  t.same(groupFolders('memory', root), [`${top}/a/b`, `${top}/a`, top])
 })

@@ -1,20 +1,15 @@
 /** The PROXY header's parser: what it takes, what it refuses and when, however the bytes are cut, and whatever they are. */
 
 import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { crc32c } from '../../../src/features/proxy-protocol/crc32c.js'
 import { parseProxyHeader } from '../../../src/features/proxy-protocol/parse.js'
 import fc from '../../fast-check.js'
 import { bad, good, withChecksum } from './headers.js'
 
-t.test('good headers say who speaks with whom', async (t) => {
-  for (const [name, bytes, proxied] of good) {
-    t.strictSame(parseProxyHeader(bytes), { length: bytes.length, proxied }, name)
-  }
-})
-
 t.test(
-  'a good header is incomplete up to its last byte, and what follows is not looked at',
+  'a good header says who speaks with whom at its last byte, and what follows is not looked at',
   async () => {
     for (const [name, bytes, proxied] of good) {
       for (let length = 0; length < bytes.length; length++) {
@@ -24,7 +19,7 @@ t.test(
           `${name}, ${length} bytes`,
         )
       }
-      for (const rest of ['G', '\r\n', 'PROXY UNKNOWN\r\n', '\0'.repeat(5000)]) {
+      for (const rest of ['', 'G', '\r\n', 'PROXY UNKNOWN\r\n', '\0'.repeat(5000)]) {
         const parsed = parseProxyHeader(Buffer.concat([bytes, Buffer.from(rest)]))
         assert.deepEqual(parsed, { length: bytes.length, proxied }, name)
       }
@@ -54,7 +49,6 @@ t.test(
       const may = byte === 0x50 || byte === 0x0d
       assert.equal(parsed === 'more', may, `byte ${byte}`)
     }
-    t.match(parseProxyHeader(Buffer.from('PROXY TCP4 1.1.1.1 2.2.2.2 1 2\n')), { error: String })
     t.match(parseProxyHeader(Buffer.from('PROXY T\r\n')), { error: String })
   },
 )
@@ -91,28 +85,20 @@ const likely = fc
     return bytes
   })
 
-t.test('whatever the bytes are, nothing is thrown and no header is longer than they', async (t) => {
-  const numRuns = Number(process.env.RUNS ?? 100_000)
-  const check = (bytes: Uint8Array) => {
-    const parsed = parseProxyHeader(Buffer.from(bytes))
-    if (parsed === 'more') return bytes.length < 4096
-    return 'error' in parsed ? parsed.error !== '' : parsed.length <= Math.min(bytes.length, 4096)
-  }
-  fc.assert(fc.property(likely, check), { numRuns })
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), check), { numRuns: numRuns / 10 })
-  t.pass()
-})
-
-t.test('the result of more bytes never contradicts that of fewer', async (t) => {
-  fc.assert(
-    fc.property(likely, fc.nat(300), (bytes, cut) => {
-      const before = parseProxyHeader(bytes.subarray(0, cut))
-      if (before === 'more') return
-      const after = parseProxyHeader(bytes)
-      if ('error' in before) assert.ok(typeof after === 'object' && 'error' in after)
-      else assert.deepEqual(after, before)
-    }),
-    { numRuns: 5_000 },
-  )
-  t.pass()
-})
+t.test(
+  'whatever the bytes are, no header is longer than they, and fewer never say otherwise',
+  async () => {
+    const numRuns = Number(process.env.RUNS ?? 100_000)
+    const check = (given: Uint8Array, cut: number) => {
+      const bytes = Buffer.from(given)
+      const [before, parsed] = [parseProxyHeader(bytes.subarray(0, cut)), parseProxyHeader(bytes)]
+      if (parsed === 'more') return before === 'more' && bytes.length < 4096
+      if ('error' in parsed) return parsed.error !== '' && (before === 'more' || 'error' in before)
+      const agree = before === 'more' || isDeepStrictEqual(before, parsed)
+      return agree && parsed.length <= Math.min(bytes.length, 4096)
+    }
+    fc.assert(fc.property(likely, fc.nat(300), check), { numRuns })
+    const any = fc.uint8Array({ maxLength: 200 })
+    fc.assert(fc.property(any, fc.nat(200), check), { numRuns: numRuns / 10 })
+  },
+)

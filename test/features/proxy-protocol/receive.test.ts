@@ -14,15 +14,6 @@ import { fourBytes, version2, withChecksum } from './headers.js'
 const line = Buffer.from('PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n')
 const local = Buffer.from('PROXY UNKNOWN\r\n')
 
-/** What a connection came to. */
-interface Outcome {
-  readonly text: string
-  /** Of the receiver. */
-  readonly outcome: string
-  readonly socket: Socket
-  readonly clientPort: number
-}
-
 interface Options {
   readonly trusted?: string[]
   readonly timeout?: number
@@ -75,7 +66,7 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
     }
     if (end === 'reset') client.resetAndDestroy()
     await closed
-    return { text, outcome: await outcome, socket, clientPort } satisfies Outcome
+    return { text, outcome: await outcome, socket, clientPort }
   }
 }
 
@@ -153,29 +144,18 @@ for (const [name, read] of Object.entries(readers)) {
       socket.allowHalfOpen = true
       read(socket, (text) => socket.end(text))
     })
-    for (const pieces of [...cuts(Buffer.concat([line, Buffer.from('hello')])), [line]]) {
+    const before = (rest: string) => Buffer.concat([line, Buffer.from(rest)])
+    // Of a large rest only the beginning is read with the header.
+    for (const pieces of [...cuts(before('hello')), [line], [before('x'.repeat(3_000_000))]]) {
       const { text, socket } = await ask(pieces)
-      const expected = pieces.length === 1 && pieces[0] === line ? '' : 'hello'
-      if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${JSON.stringify(text)}`)
+      const expected = Buffer.concat(pieces).toString('latin1', line.length)
+      if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
       if (`${addresses(socket)}` !== `${proxied}`) t.fail(`${addresses(socket)}`)
       if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
     }
     t.pass()
   })
 }
-
-t.test('a large rest comes whole, though the header was read with its beginning', async (t) => {
-  const ask = await serve(t, (socket) => {
-    let bytes = 0
-    socket.allowHalfOpen = true
-    socket.on('data', (chunk) => {
-      bytes += chunk.length
-    })
-    socket.on('end', () => socket.end(`${bytes}`))
-  })
-  const { text } = await ask([Buffer.concat([line, Buffer.alloc(3_000_000)])])
-  t.equal(text, '3000000')
-})
 
 t.test('a handler that only speaks is heard by a client that says nothing', async (t) => {
   const ask = await serve(t, (socket) => socket.end('hello'))

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { HeaderParser, type HeaderResult } from '../../../src/features/scgi/header-parser.js'
 import fc from '../../fast-check.js'
-import { badRequests, joined, netstring, type Pairs, request } from './requests.js'
+import { badRequests, joined, least, netstring, type Pairs, request } from './requests.js'
 
 const limits = { maxHeaderBytes: 65_536, maxHeaders: 256 }
 
@@ -26,61 +26,30 @@ function cut(bytes: Buffer, at: readonly number[]): Buffer[] {
   return edges.slice(1).map((edge, i) => bytes.subarray(edges[i], edge))
 }
 
-t.test(
-  'header lines that a client repeats are one value, nothing else may be there twice',
-  async (t) => {
-    const pairs = [
-      ['CONTENT_LENGTH', '0'],
-      ['SCGI', '1'],
-      ['HTTP_ACCEPT', 'a'],
-      ['HTTP_COOKIE', 'b=1'],
-      ['HTTP_ACCEPT', ''],
-      ['HTTP_COOKIE', 'c=2'],
-      ['HTTP_ACCEPT', 'd'],
-    ]
-    const header = pairs.map(([name, value]) => `${name}\0${value}\0`).join('')
-    const limits = { maxHeaderBytes: 1000, maxHeaders: 10 }
-    const result = new HeaderParser(limits).feed(Buffer.from(`${header.length}:${header},`))
-    t.match(result, { type: 'complete', env: { HTTP_ACCEPT: 'a, , d', HTTP_COOKIE: 'b=1; c=2' } })
-  },
-)
+t.test('header lines that a client repeats are one value', async (t) => {
+  const repeated =
+    'HTTP_ACCEPT\0a\0HTTP_COOKIE\0b=1\0HTTP_ACCEPT\0\0HTTP_COOKIE\0c=2\0HTTP_ACCEPT\0d\0'
+  const result = parse([netstring(least + repeated)])
+  t.match(result, { type: 'complete', env: { HTTP_ACCEPT: 'a, , d', HTTP_COOKIE: 'b=1; c=2' } })
+})
 
 t.test('a header becomes a map, and what follows it is the rest', async (t) => {
-  const bytes = request('What is the answer to life?', {
+  // Every byte but NUL is kept, one character each.
+  const all = Buffer.from(Array.from({ length: 255 }, (_, i) => i + 1)).toString('latin1')
+  const env = {
     REQUEST_METHOD: 'POST',
-    REQUEST_URI: '/deepthought',
     EMPTY: '',
     ['__proto__']: 'a name like any other',
     toString: 'another',
-  })
-  const result = parse([bytes])
+    [all]: all,
+  }
+  const result = parse([request('What is the answer to life?', env)])
   if (result.type !== 'complete') throw new Error(result.type)
   t.equal(result.contentLength, 27)
   t.equal(String(result.rest), 'What is the answer to life?')
   t.equal(Object.getPrototypeOf(result.env), null)
-  t.strictSame(Object.entries(result.env), [
-    ['CONTENT_LENGTH', '27'],
-    ['SCGI', '1'],
-    ['REQUEST_METHOD', 'POST'],
-    ['REQUEST_URI', '/deepthought'],
-    ['EMPTY', ''],
-    ['__proto__', 'a name like any other'],
-    ['toString', 'another'],
-  ])
-})
-
-t.test('every byte but NUL is kept, one character each', async (t) => {
-  const all = Buffer.from(Array.from({ length: 255 }, (_, i) => i + 1)).toString('latin1')
-  const result = parse([
-    netstring(
-      joined([
-        ['CONTENT_LENGTH', '0'],
-        ['SCGI', '1'],
-        [all, all],
-      ]),
-    ),
-  ])
-  t.equal(result.type === 'complete' && result.env[all], all)
+  const first = { CONTENT_LENGTH: '27', SCGI: '1' }
+  t.strictSame(Object.entries(result.env), Object.entries({ ...first, ...env }))
 })
 
 t.test('the largest numbers that are allowed', async (t) => {
@@ -104,16 +73,6 @@ for (const { title, bytes, reason } of badRequests) {
     }
   })
 }
-
-t.test('a length is refused before its end', async (t) => {
-  for (const [early, reason] of [
-    ['65537', /longer than 65536/],
-    ['00', /leading zero/],
-    ['-', /does not begin/],
-  ] as const) {
-    t.match(new HeaderParser(limits).feed(Buffer.from(early)), { type: 'malformed', reason }, early)
-  }
-})
 
 t.test('every beginning of a good header is incomplete', async (t) => {
   const bytes = request('', { A: 'b' })

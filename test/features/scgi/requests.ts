@@ -34,7 +34,8 @@ export interface BadRequest {
 
 const length = ['CONTENT_LENGTH', '0'] as const
 const version = ['SCGI', '1'] as const
-const good = joined([length, version])
+/** The shortest good header. */
+export const least = joined([length, version])
 
 function bad(title: string, bytes: string | Buffer, reason: RegExp): BadRequest {
   return { title, bytes: Buffer.from(bytes as string, 'latin1'), reason }
@@ -47,27 +48,31 @@ function badPairs(title: string, pairs: Pairs, reason: RegExp): BadRequest {
 const unbegun = /does not begin with a length and a colon/
 const undecimal = /CONTENT_LENGTH is not a decimal number/
 
-/** Refused by their header alone. */
+/** Refused by their header alone, and a bad length before its end. */
 export const badRequests: readonly BadRequest[] = [
   bad('no colon', 'GET / HTTP/1.0\r\n\r\n', unbegun),
   bad('a length without a colon', '24CONTENT_LENGTH', unbegun),
   bad('a colon without a length', ':,', unbegun),
   bad('a length of 99999999999', '99999999999:', /longer than 65536 bytes/),
   bad('a length that never ends', '1'.repeat(1000), /longer than 65536 bytes/),
-  bad('a length just too large', '65537:', /longer than 65536 bytes/),
-  bad('a negative length', '-1:', unbegun),
+  bad('a length just too large', '65537', /longer than 65536 bytes/),
+  bad('a negative length', '-', unbegun),
   bad('a length with a plus', '+24:', unbegun),
   bad('a length with a blank', ' 24:', unbegun),
   bad('a hexadecimal length', '0x18:', /leading zero|does not begin/),
   bad('a length with a leading zero', '007:', /leading zero/),
-  bad('two zeros', '00:,', /leading zero/),
-  bad('no comma', `${good.length}:${good};`, /no comma/),
-  bad('a length one too small', `${good.length - 1}:${good},`, /no comma/),
-  bad('a length one too large', `${good.length + 1}:${good},,`, /last name does not end in a NUL/),
+  bad('two zeros', '00', /leading zero/),
+  bad('no comma', `${least.length}:${least};`, /no comma/),
+  bad('a length one too small', `${least.length - 1}:${least},`, /no comma/),
+  bad(
+    'a length one too large',
+    `${least.length + 1}:${least},,`,
+    /last name does not end in a NUL/,
+  ),
   bad('nothing at all in the netstring', '0:,', /CONTENT_LENGTH is missing/),
-  bad('an odd number of strings', netstring(`${good}ODD\0`), /last value is missing/),
+  bad('an odd number of strings', netstring(`${least}ODD\0`), /last value is missing/),
   bad('no NUL', netstring('CONTENT_LENGTH 0 SCGI 1'), /last name does not end in a NUL/),
-  bad('no NUL at the end', netstring(good.slice(0, -1)), /last value is missing or does not end/),
+  bad('no NUL at the end', netstring(least.slice(0, -1)), /last value is missing or does not end/),
   badPairs('a name that is empty', [length, version, ['', 'x']], /a name is empty/),
   badPairs('no CONTENT_LENGTH', [version], /CONTENT_LENGTH is not the first/),
   badPairs('CONTENT_LENGTH second', [version, length], /CONTENT_LENGTH is not the first/),

@@ -2,12 +2,11 @@
 
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { listParameters, type Produce, scgi } from 'preforkd/scgi'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { pass, until, within } from '../../harness/processes.js'
-import { badRequests, joined, netstring, request } from './requests.js'
+import { badRequests, request } from './requests.js'
 import { Serving } from './serving.js'
 
 const ok = 'Status: 200 OK\r\nContent-Type: text/plain\r\n\r\n'
@@ -26,27 +25,45 @@ const hashes: Produce = async (env, body, out) => {
   out.end(`${ok}${env.REQUEST_URI} ${size} ${hash.digest('hex')}`)
 }
 
+/** The same handler, and how it has failed. */
+function confessing(run: Produce) {
+  const failures: unknown[] = []
+  const produce: Produce = async (...given) => {
+    try {
+      await run(...given)
+    } catch (error) {
+      failures.push(error)
+      throw error
+    }
+  }
+  return { produce, failures }
+}
+
+const onUnix = (t: Test, produce: Produce) => Serving.start(t, scgi(produce))
+const onTcp = (t: Test, produce: Produce) => Serving.start(t, scgi(produce), 'tcp')
+
 const hashOf = (body: Buffer | string) => createHash('sha256').update(body).digest('hex')
 
-t.test('a request is answered, and the connection ends', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes))
-  const answer = await serving.ask(request('What is the answer to life?', { REQUEST_URI: '/42' }))
-  t.strictSame(answer, {
-    text: `${ok}/42 27 ${hashOf('What is the answer to life?')}`,
-    error: undefined,
-  })
-  t.strictSame(serving.log, [])
-})
-
-t.test('a client that ends its side after the request gets the response', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes), 'tcp')
-  const client = serving.client()
-  client.socket.end(request('body', { REQUEST_URI: '/' }))
-  t.strictSame(await client.answer, { text: `${ok}/ 4 ${hashOf('body')}`, error: undefined })
-})
+t.test(
+  'a request is answered, also if its client ends its side or sends more than the body',
+  async (t) => {
+    const bytes = request('body', { REQUEST_URI: '/42' })
+    for (const [kind, send, more] of [
+      ['unix', 'write', 0],
+      ['tcp', 'end', 0],
+      ['tcp', 'write', 1_000_000],
+    ] as const) {
+      const serving = await Serving.start(t, scgi(hashes), kind)
+      const { socket, answer } = serving.client()
+      socket[send](Buffer.concat([bytes, Buffer.alloc(more, 'x')]))
+      t.strictSame(await answer, { text: `${ok}/42 4 ${hashOf('body')}`, error: undefined })
+      t.strictSame(serving.log, [])
+    }
+  },
+)
 
 t.test('the parameters are listed, sorted and escaped', async (t) => {
-  const serving = await Serving.start(t, scgi(listParameters))
+  const serving = await onUnix(t, listParameters)
   const env = { B: 'line\r\nX: "y"', A: '', 'a: 1\nb': 'x', ['__proto__']: 'p' }
   const { text } = await serving.ask(request('', env))
   t.equal(
@@ -65,7 +82,7 @@ t.test('the parameters are listed, sorted and escaped', async (t) => {
 })
 
 t.test('each bad request gets 400, and the next good one its answer', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes), 'tcp')
+  const serving = await onTcp(t, hashes)
   for (const { title, bytes } of badRequests) {
     t.strictSame(await serving.ask(bytes), badAnswer, title)
   }
@@ -75,7 +92,7 @@ t.test('each bad request gets 400, and the next good one its answer', async (t) 
 })
 
 t.test('a header that ends too early gets 400, a client without a word nothing', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes))
+  const serving = await onUnix(t, hashes)
   const early = serving.client()
   early.socket.end('24:CONTENT_LENGTH')
   t.strictSame(await early.answer, badAnswer)
@@ -88,23 +105,9 @@ t.test('a header that ends too early gets 400, a client without a word nothing',
   )
 })
 
-t.test('what follows the body is ignored', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes), 'tcp')
-  const long = Buffer.concat([request('body', { REQUEST_URI: '/' }), Buffer.alloc(1_000_000, 'x')])
-  t.strictSame(await serving.ask(long), { text: `${ok}/ 4 ${hashOf('body')}`, error: undefined })
-})
-
 t.test('a body that ends too early fails in the reader, and gets 400', async (t) => {
-  const failures: unknown[] = []
-  const serving = await Serving.start(
-    t,
-    scgi(async (env, body, out, kid) => {
-      await Promise.resolve(hashes(env, body, out, kid)).catch((error) => {
-        failures.push(error)
-        throw error
-      })
-    }),
-  )
+  const { produce, failures } = confessing(hashes)
+  const serving = await onUnix(t, produce)
   const client = serving.client()
   client.socket.end(request('body').subarray(0, -1))
   t.strictSame(await client.answer, badAnswer)
@@ -123,26 +126,19 @@ t.test('a body that ends too early fails in the reader, and gets 400', async (t)
 })
 
 t.test('a reader that does not listen for errors is not ended by a client that goes', async (t) => {
-  const serving = await Serving.start(
-    t,
-    scgi(async (_env, body) => {
-      await new Promise((resolve) => body.on('data', () => {}).on('close', resolve))
-    }),
-  )
+  const serving = await onUnix(t, async (_env, body) => {
+    await new Promise((resolve) => body.on('data', () => {}).on('close', resolve))
+  })
   const client = serving.client()
   client.socket.end(request('body').subarray(0, -1))
   t.strictSame(await client.answer, { text: '', error: undefined })
 })
 
 t.test('a response that was begun by a short body is cut off', async (t) => {
-  const serving = await Serving.start(
-    t,
-    scgi(async (_env, body, out) => {
-      out.write(ok)
-      await pipeline(body, out)
-    }),
-    'tcp',
-  )
+  const serving = await onTcp(t, async (_env, body, out) => {
+    out.write(ok)
+    await pipeline(body, out)
+  })
   const client = serving.client()
   client.socket.write(request('body').subarray(0, -1))
   // Node.js takes bytes and a reset that come together for bytes and an end.
@@ -165,7 +161,7 @@ t.test('a handler that fails before it has written gets 500, and is logged', asy
     },
   }
   for (const [name, produce] of Object.entries(failing)) {
-    const serving = await Serving.start(t, scgi(produce))
+    const serving = await onUnix(t, produce)
     const answer = await serving.ask(request('unread'))
     t.strictSame(answer, { text: answerOf('500 Internal Server Error'), error: undefined }, name)
     t.match(serving.log, [
@@ -195,14 +191,10 @@ t.test('a handler that fails later has its connection reset', async (t) => {
 })
 
 t.test('a response that was ended is whole, whatever its handler does then', async (t) => {
-  const serving = await Serving.start(
-    t,
-    scgi((_env, _body, out) => {
-      out.end(`${ok}${'x'.repeat(300_000)}`)
-      throw new Error('broken')
-    }),
-    'tcp',
-  )
+  const serving = await onTcp(t, (_env, _body, out) => {
+    out.end(`${ok}${'x'.repeat(300_000)}`)
+    throw new Error('broken')
+  })
   const { text, error } = await serving.ask(request())
   t.strictSame([text.length, error], [ok.length + 300_000, undefined])
   t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
@@ -210,17 +202,14 @@ t.test('a response that was ended is whole, whatever its handler does then', asy
 
 t.test('a response ends when the handler settles, and may end before', async (t) => {
   let release = () => {}
-  const serving = await Serving.start(
-    t,
-    scgi((env, _body, out) => {
-      out.write(ok)
-      if (env.ENDS === undefined) return undefined
-      out.end('done')
-      return new Promise<void>((resolve) => {
-        release = resolve
-      })
-    }),
-  )
+  const serving = await onUnix(t, (env, _body, out) => {
+    out.write(ok)
+    if (env.ENDS === undefined) return undefined
+    out.end('done')
+    return new Promise<void>((resolve) => {
+      release = resolve
+    })
+  })
   t.equal((await serving.ask(request())).text, ok)
   const client = serving.client()
   client.socket.write(request('', { ENDS: 'early' }))
@@ -236,11 +225,7 @@ t.test('a response ends when the handler settles, and may end before', async (t)
 })
 
 t.test('a body that nobody reads costs nobody the response', async (t) => {
-  const serving = await Serving.start(
-    t,
-    scgi((_env, _body, out) => void out.end(`${ok}no`)),
-    'tcp',
-  )
+  const serving = await onTcp(t, (_env, _body, out) => void out.end(`${ok}no`))
   const { text, error } = await serving.ask(request(Buffer.alloc(8_000_000)))
   t.strictSame({ text, error }, { text: `${ok}no`, error: undefined })
 })
@@ -250,14 +235,11 @@ t.test('a client that sends more than the handler reads is held back', async (t)
   const released = new Promise<void>((resolve) => {
     release = resolve
   })
-  const serving = await Serving.start(
-    t,
-    scgi(async (env, body, out, kid) => {
-      await once(body, 'readable')
-      await released
-      await hashes(env, body, out, kid)
-    }),
-  )
+  const serving = await onUnix(t, async (env, body, out, kid) => {
+    await once(body, 'readable')
+    await released
+    await hashes(env, body, out, kid)
+  })
   const content = Buffer.alloc(8_000_000, 'x')
   const client = serving.client()
   client.socket.write(request(content, { REQUEST_URI: '/' }))
@@ -270,20 +252,17 @@ t.test('a client that sends more than the handler reads is held back', async (t)
 
 t.test('a handler that writes more than the client reads is held back', async (t) => {
   let taken = 0
-  const serving = await Serving.start(
-    t,
-    scgi(async (_env, _body, out) => {
-      const piece = Buffer.alloc(100_000, 'x')
-      async function* endless() {
-        yield ok
-        for (let i = 0; i < 100; i++) {
-          taken++
-          yield piece
-        }
+  const serving = await onUnix(t, async (_env, _body, out) => {
+    const piece = Buffer.alloc(100_000, 'x')
+    async function* endless() {
+      yield ok
+      for (let i = 0; i < 100; i++) {
+        taken++
+        yield piece
       }
-      await pipeline(endless, out)
-    }),
-  )
+    }
+    await pipeline(endless, out)
+  })
   const client = serving.client()
   client.socket.pause()
   client.socket.write(request())
@@ -294,23 +273,9 @@ t.test('a handler that writes more than the client reads is held back', async (t
   t.equal((await client.answer).text.length, ok.length + 10_000_000)
 })
 
-/** A handler that tells how it failed; its response has begun. */
-function confessing(run: (body: Readable, out: Writable) => Promise<void>) {
-  const failures: { code?: string }[] = []
-  const produce: Produce = async (_env, body, out) => {
-    try {
-      await run(body, out)
-    } catch (error) {
-      failures.push(error as { code?: string })
-      throw error
-    }
-  }
-  return { produce, failures }
-}
-
 t.test('a client that takes nothing is given up', async (t) => {
   for (const end of [true, false]) {
-    const { produce, failures } = confessing(async (_body, out) => {
+    const { produce, failures } = confessing(async (_env, _body, out) => {
       const large = Buffer.alloc(64_000_000)
       if (end) out.end(large)
       else await new Promise((_, reject) => out.on('error', reject).write(large))
@@ -332,7 +297,7 @@ t.test('a client that takes nothing is given up', async (t) => {
 t.test('a client that goes away ends the handler that writes to it', async (t) => {
   // Told by a write that fails, or by the socket, whichever comes first.
   for (const kind of ['tcp', 'unix'] as const) {
-    const { produce, failures } = confessing(async (_body, out) => {
+    const { produce, failures } = confessing(async (_env, _body, out) => {
       async function* endless() {
         for (;;) yield Buffer.alloc(10_000)
       }
@@ -349,38 +314,32 @@ t.test('a client that goes away ends the handler that writes to it', async (t) =
   }
 })
 
-t.test('a header that does not come in time gets 408, however it trickles', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes, { headersTimeout: 100 }))
+/** Sends the beginning of a request at once, and the rest byte by byte until its time is over. Returns the log. */
+async function trickle(t: Test, limits: object, bytes: Buffer, atOnce: number) {
+  const serving = await Serving.start(t, scgi(hashes, limits))
   const client = serving.client()
-  const header = netstring(
-    joined([
-      ['CONTENT_LENGTH', '0'],
-      ['SCGI', '1'],
-      ['X', 'x'.repeat(9_000)],
-    ]),
-  )
-  let sent = 0
-  const trickle = setInterval(() => client.socket.write(header.subarray(sent, ++sent)), 2)
+  let sent = atOnce
+  client.socket.write(bytes.subarray(0, sent))
+  const timer = setInterval(() => client.socket.write(bytes.subarray(sent, ++sent)), 2)
   await client.heard('Timeout\n')
-  clearInterval(trickle)
+  clearInterval(timer)
   client.socket.end()
   t.equal((await client.answer).text, answerOf('408 Request Timeout'))
-  t.match(serving.log, [{ level: 20, reason: 'the header was not there within 100 ms' }])
-})
+  return serving.log
+}
 
-t.test('a body that does not come in time gets 408, however it trickles', async (t) => {
-  const serving = await Serving.start(t, scgi(hashes, { requestTimeout: 100 }))
-  const client = serving.client()
-  client.socket.write(request(Buffer.alloc(9_000)).subarray(0, -8_999))
-  const trickle = setInterval(() => client.socket.write('x'), 2)
-  await client.heard('Timeout\n')
-  clearInterval(trickle)
-  client.socket.end()
-  t.equal((await client.answer).text, answerOf('408 Request Timeout'))
-  t.match(serving.log, [
-    { level: 20, reason: /^the client was waited for too long after \d+ of 9000/ },
-  ])
-})
+t.test(
+  'a header that does not come in time gets 408, however it trickles; so does a body',
+  async (t) => {
+    const long = 'x'.repeat(9_000)
+    t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: long }), 1), [
+      { level: 20, reason: 'the header was not there within 100 ms' },
+    ])
+    t.match(await trickle(t, { requestTimeout: 100 }, request(long), 40), [
+      { level: 20, reason: /^the client was waited for too long after \d+ of 9000/ },
+    ])
+  },
+)
 
 t.test('a handler that reads late or never does not cost the client its time', async (t) => {
   const serving = await Serving.start(
@@ -417,21 +376,13 @@ t.test('the limits of a header are what the options say', async (t) => {
 })
 
 t.test('an option that cannot be is refused in a sentence that names it', async (t) => {
+  const time = 'must be milliseconds from 1 to 2073600000, or 0 for off'
   for (const [options, message] of [
     [{ maxHeaderBytes: 0 }, 'maxHeaderBytes must be a whole number from 1 to 16777216, not 0'],
     [{ maxHeaders: 1.5 }, 'maxHeaders must be a whole number from 2 to 1000000, not 1.5'],
-    [
-      { sendTimeout: -1 },
-      'sendTimeout must be milliseconds from 1 to 2073600000, or 0 for off, not -1',
-    ],
-    [
-      { requestTimeout: '1s' },
-      'requestTimeout must be milliseconds from 1 to 2073600000, or 0 for off, not 1s',
-    ],
-    [
-      { headersTimeout: Number.NaN },
-      'headersTimeout must be milliseconds from 1 to 2073600000, or 0 for off, not NaN',
-    ],
+    [{ sendTimeout: -1 }, `sendTimeout ${time}, not -1`],
+    [{ requestTimeout: '1s' }, `requestTimeout ${time}, not 1s`],
+    [{ headersTimeout: Number.NaN }, `headersTimeout ${time}, not NaN`],
     [{ bodyTimeout: 1 }, 'scgi has no option bodyTimeout'],
   ] as const) {
     t.throws(() => scgi(listParameters, options as object), { name: 'UsageError', message })

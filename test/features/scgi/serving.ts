@@ -1,15 +1,12 @@
 /** Serves SCGI in the process of the test, over real sockets, with a kid that only logs; and a client for it. */
 
-import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { connect, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { pino } from 'pino'
 import type { Test } from 'tap'
 import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
 import { until, within } from '../../harness/processes.js'
 import { startAccepting } from '../../kid/handler/accepting.js'
+import { anyPath, anyPort } from '../../system/sockets.js'
 
 export interface Answer {
   readonly text: string
@@ -29,17 +26,12 @@ export class Serving {
 
   /** Listens, on a Unix socket unless said otherwise; closed after the test, which waits for what is open. */
   static async start(t: Test, handler: Handler, kind: 'unix' | 'tcp' = 'unix'): Promise<Serving> {
-    const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-    const path = join(directory, 's')
     const log = pino(
       { level: 'debug', base: null },
       { write: (line) => void serving.log.push(JSON.parse(line)) },
     )
     const kid = { number: 1, log } as Kid
-    const where =
-      kind === 'unix'
-        ? ({ kind, name: 'a', path } as const)
-        : ({ kind, name: 'a', host: '127.0.0.1', port: 0 } as const)
+    const where = kind === 'unix' ? anyPath(t) : anyPort
     let closed = 0
     const { address, connections } = await startAccepting(t, where, {
       kid: () => kid,
@@ -55,14 +47,8 @@ export class Serving {
         return { complete: done, clientGone: () => {}, closed: () => void closed++ }
       },
     })
-    const { port } = address
-    const serving: Serving = new Serving(() =>
-      port === undefined ? connect(path) : connect(port, '127.0.0.1'),
-    )
-    t.teardown(async () => {
-      await until(() => closed === connections.length, 'the connections to close')
-      rmSync(directory, { recursive: true, force: true })
-    })
+    const serving: Serving = new Serving(() => connect(address as NetConnectOpts))
+    t.teardown(() => until(() => closed === connections.length, 'the connections to close'))
     return serving
   }
 
@@ -75,18 +61,6 @@ export class Serving {
   ask(bytes: string | Uint8Array): Promise<Answer> {
     const client = this.client()
     client.socket.write(bytes)
-    return client.answer
-  }
-
-  /** Sends piece by piece, each in a turn of its own, and reads to the end. */
-  async askInPieces(pieces: readonly Buffer[]): Promise<Answer> {
-    const client = this.client()
-    client.socket.setNoDelay()
-    await once(client.socket, 'connect')
-    for (const piece of pieces) {
-      client.socket.write(piece)
-      await new Promise((resolve) => setImmediate(resolve))
-    }
     return client.answer
   }
 }

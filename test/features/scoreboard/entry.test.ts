@@ -19,7 +19,15 @@ import fc from '../../fast-check.js'
 function newCard() {
   const memory = new ArrayBuffer(entrySize)
   const read = () => readEntry(Buffer.from(memory))
-  return { memory, read, entry: new Entry(memory) }
+  const entry = new Entry(memory)
+  const note = (text: string, begun: number, ended: number) =>
+    entry.ends(entry.begin(begun, 'GET', text, undefined, 7), {
+      begun,
+      ended,
+      status: 200,
+      ...named,
+    })
+  return { memory, read, entry, note }
 }
 
 /** For requests whose text on the entry is enough. */
@@ -65,14 +73,9 @@ t.test('of more requests than there is room for, the latest is on the entry', as
 })
 
 t.test('the slowest that has ended stays for two seconds', async (t) => {
-  const { entry, read } = newCard()
+  const { note, read } = newCard()
   const serve = (text: string, from: number, to: number) => {
-    entry.ends(entry.begin(from, 'GET', text, undefined, 7), {
-      begun: from,
-      ended: to,
-      status: 200,
-      ...named,
-    })
+    note(text, from, to)
     const { text: slowest, lasted, waited } = read()?.slowest ?? {}
     return slowest && [slowest, lasted, waited]
   }
@@ -120,9 +123,8 @@ t.test('a percentile is exact to a part of a class', async (t) => {
   const times = fc.array(fc.double({ min: 0.01, max: 200_000, noNaN: true }), { minLength: 1 })
   fc.assert(
     fc.property(times, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
-      const { entry, read } = newCard()
-      for (const time of times)
-        entry.ends(entry.begin(0, '', '', ''), { begun: 0, ended: time, status: 200, ...named })
+      const { note, read } = newCard()
+      for (const time of times) note('/', 0, time)
       const sums = new RequestSums().add(read() as NonNullable<ReturnType<typeof read>>)
       const sorted = [...times].sort((one, other) => one - other)
       const exact = sorted[Math.ceil(part * times.length - 1e-9) - 1] as number
@@ -133,7 +135,7 @@ t.test('a percentile is exact to a part of a class', async (t) => {
   )
   t.equal(percentile(0.5, new RequestSums()), undefined)
   const slow = newCard()
-  slow.entry.ends(slow.entry.begin(0, '', '', ''), { begun: 0, ended: 1e9, status: 200, ...named })
+  slow.note('/', 0, 1e9)
   t.equal(percentile(0.5, slow.read() ?? new RequestSums()), 300_000)
 })
 

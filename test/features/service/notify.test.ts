@@ -4,12 +4,18 @@ import { spawn, spawnSync } from 'node:child_process'
 import { renameSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { UsageError } from '../../../src/errors.js'
 import { Notify } from '../../../src/features/service/system/notify.js'
-import { openDescriptors, shortDirectory, soon, until } from '../../system/observe.js'
+import { refusal } from '../../options/refusal.js'
+import {
+  openDescriptors,
+  sameDescriptors,
+  shortDirectory,
+  soon,
+  until,
+} from '../../system/observe.js'
 import { serviceManager } from './service-manager.js'
 
-const before = openDescriptors()
+const nothingIsLeft = sameDescriptors()
 
 function notifyTo(socket: string): Notify {
   const notify = Notify.fromEnvironment({ NOTIFY_SOCKET: socket })
@@ -25,7 +31,7 @@ function setUp(t: Test) {
   return { path, notify }
 }
 
-t.test('each call is one message, in the words of sd_notify', async (t) => {
+t.test('each call is one message, in the words of sd_notify, until it is closed', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = serviceManager(path)
   t.equal(notify.ready('4 kids on 127.0.0.1:8000'), true)
@@ -46,6 +52,12 @@ t.test('each call is one message, in the words of sd_notify', async (t) => {
   const [, at = ''] = /^RELOADING=1\nMONOTONIC_USEC=(\d+)$/.exec(systemd.next() ?? '') ?? []
   t.ok(BigInt(at) >= earliest && BigInt(at) <= process.hrtime.bigint() / 1000n)
   t.equal(notify.lastFailure, '')
+  const open = openDescriptors().length
+  // The end of the test closes it a second time.
+  notify.close()
+  t.equal(openDescriptors().length, open - 1)
+  t.equal(notify.stopping(), false)
+  t.equal(systemd.next(), undefined)
   systemd.close()
 })
 
@@ -81,16 +93,9 @@ t.test(
 )
 
 t.test('the watchdog is fed twice in its time, if it watches this process', async (t) => {
-  const pid = 4711
   const every = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
-    Notify.fromEnvironment(
-      {
-        NOTIFY_SOCKET: '/x',
-        ...(WATCHDOG_USEC === undefined ? {} : { WATCHDOG_USEC }),
-        ...(WATCHDOG_PID === undefined ? {} : { WATCHDOG_PID }),
-      },
-      pid,
-    )?.watchdogEvery
+    Notify.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
+      ?.watchdogEvery
   t.equal(every(), undefined)
   t.equal(every('30000000'), 15_000)
   t.equal(every('30000000', '4711'), 15_000)
@@ -121,14 +126,10 @@ t.test('a malformed variable is refused with its value', async (t) => {
       'WATCHDOG_PID must be the number of a process, not "x"',
     ],
   ] as const) {
-    let error: unknown
-    try {
-      Notify.fromEnvironment({ ...env })
-    } catch (caught) {
-      error = caught
-    }
-    t.type(error, UsageError)
-    t.match((error as Error).message, sentence)
+    t.match(
+      refusal(() => Notify.fromEnvironment({ ...env })),
+      sentence,
+    )
   }
 })
 
@@ -187,22 +188,6 @@ t.test(
   },
 )
 
-t.test('closed, it tells nothing more and holds no descriptor', async (t) => {
-  const path = join(shortDirectory(t), 'notify')
-  const systemd = serviceManager(path)
-  const open = openDescriptors().length
-  const notify = notifyTo(path)
-  notify.ready()
-  t.equal(openDescriptors().length, open + 1)
-  notify.close()
-  notify.close()
-  t.equal(openDescriptors().length, open)
-  t.equal(notify.stopping(), false)
-  t.equal(systemd.next(), 'READY=1')
-  t.equal(systemd.next(), undefined)
-  systemd.close()
-})
-
 const noPython = spawnSync('python3', ['-c', '']).status !== 0 && 'there is no python3'
 
 t.test('an abstract socket is told as well', { skip: noPython }, async (t) => {
@@ -233,7 +218,4 @@ print(s.recv(8192).decode(), flush=True)
   notify.close()
 })
 
-t.test('no descriptor is left open', async (t) => {
-  await until(() => openDescriptors().length === before.length)
-  t.same(openDescriptors(), before)
-})
+t.test('no descriptor is left open', nothingIsLeft)

@@ -21,37 +21,21 @@ import { checkSafely } from '../../../src/system/files/safe-files.js'
 
 const ours = `${process.pid}\n`
 
-test('it holds our pid until it is removed', async (t) => {
+test('it holds our pid until it is removed, in the place of what a dead server has left', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
-  const file = await PidFile.take(path)
-  t.equal(readFileSync(path, 'utf8'), ours)
-  t.equal(statSync(path).mode & 0o777, 0o644, 'others may read it, and nobody else may write it')
-  t.strictSame(readdirSync(cwd), ['p.pid'], 'nothing else is left there')
-  file.remove()
-  t.strictSame(readdirSync(cwd), [])
-})
-
-test('what a dead server has left is replaced', async (t) => {
-  const path = join(t.testdir({ 'p.pid': '1\n', 'empty.pid': '' }), 'p.pid')
-  const file = await PidFile.take(path)
-  t.equal(readFileSync(path, 'utf8'), ours)
-  file.remove()
-  const empty = await PidFile.take(join(path, '../empty.pid'))
-  t.equal(readFileSync(empty.path, 'utf8'), ours)
-  empty.remove()
-})
-
-test('a running server keeps it, and is named', async (t) => {
-  const path = join(t.testdir(), 'p.pid')
-  const file = await PidFile.take(path)
-  await t.rejects(
-    PidFile.take(path),
-    new UsageError(`pidFile ${path} is held by a running server, whose pid is ${process.pid}`),
-  )
-  t.equal(readFileSync(path, 'utf8'), ours)
-  t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), 'a check may be made beside it')
-  file.remove()
+  for (const left of [undefined, '1\n', '']) {
+    if (left !== undefined) writeFileSync(path, left)
+    const file = await PidFile.take(path)
+    const held = `pidFile ${path} is held by a running server, whose pid is ${process.pid}`
+    await t.rejects(PidFile.take(path), new UsageError(held))
+    t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), 'a check may be made beside it')
+    t.equal(readFileSync(file.path, 'utf8'), ours)
+    t.equal(statSync(path).mode & 0o777, 0o644, 'others may read it, and nobody else may write it')
+    t.strictSame(readdirSync(cwd), ['p.pid'], 'nothing else is left there')
+    file.remove()
+    t.strictSame(readdirSync(cwd), [])
+  }
 })
 
 test('scripts see the lock as the page on the log says', async (t) => {
@@ -70,9 +54,19 @@ test('scripts see the lock as the page on the log says', async (t) => {
   }
 })
 
-/** Another process that has locked the file, and ends when its standard input does. */
-async function holder(command: string, ...args: string[]) {
-  const process = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+/** The arguments of python3 for a process that locks a file, and ends when its standard input does. */
+function locking(path: string, mode: string, locks: string): string[] {
+  const program = `from fcntl import *
+import os, sys
+file = open(sys.argv[1], '${mode}')
+${locks}
+print('held', flush=True)
+sys.stdin.read()`
+  return ['-c', program, path]
+}
+
+async function holder(args: string[]) {
+  const process = spawn('python3', args, { stdio: ['pipe', 'pipe', 'inherit'] })
   await once(process.stdout, 'data')
   return async () => {
     process.stdin.end()
@@ -80,47 +74,27 @@ async function holder(command: string, ...args: string[]) {
   }
 }
 
-test('a process that dies lets go of it, whatever it says', async (t) => {
-  const path = join(t.testdir({ 'p.pid': `${process.pid}\n` }), 'p.pid')
-  const program = `import fcntl, sys
-file = open(sys.argv[1], 'r+')
-fcntl.lockf(file, fcntl.LOCK_EX)
-print('held', flush=True)
-sys.stdin.read()`
-  const end = await holder('python3', '-c', program, path)
-  await t.rejects(PidFile.take(path), { message: / is held by a running server/ })
-  await end()
-  const file = await PidFile.take(path)
-  file.remove()
-})
-
-test('a server from before the first release has another lock, and sees it', async (t) => {
+test('another process holds it until it dies, whatever it says, and sees our lock', async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  const program = `import fcntl, os, sys
-file = open(sys.argv[1], 'a')
-fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-file.write(str(os.getpid()))
-file.flush()
-print('held', flush=True)
-sys.stdin.read()`
-  const end = await holder('python3', '-c', program, path)
-  await t.rejects(PidFile.take(path), { message: / is held by a running server/ })
-  await end()
-  const file = await PidFile.take(path)
-  const { stderr } = spawnSync('python3', ['-c', program, path], { encoding: 'utf8' })
-  t.match(stderr, 'BlockingIOError')
-  file.remove()
+  for (const locks of [
+    'lockf(file, LOCK_EX | LOCK_NB)',
+    // A server from before the first release.
+    'flock(file, LOCK_EX | LOCK_NB); file.truncate(); file.write(str(os.getpid())); file.flush()',
+  ]) {
+    writeFileSync(path, ours)
+    const args = locking(path, 'r+', locks)
+    const end = await holder(args)
+    await t.rejects(PidFile.take(path), { message: / is held by a running server/ })
+    await end()
+    const file = await PidFile.take(path)
+    t.match(spawnSync('python3', args, { encoding: 'utf8' }).stderr, 'BlockingIOError')
+    file.remove()
+  }
 })
 
 test('who may only read it cannot keep a server out', async (t) => {
   const path = join(t.testdir({ 'p.pid': '1\n' }), 'p.pid')
-  const program = `import fcntl, sys
-file = open(sys.argv[1], 'r')
-fcntl.flock(file, fcntl.LOCK_EX)
-fcntl.lockf(file, fcntl.LOCK_SH)
-print('held', flush=True)
-sys.stdin.read()`
-  const end = await holder('python3', '-c', program, path)
+  const end = await holder(locking(path, 'r', 'flock(file, LOCK_EX); lockf(file, LOCK_SH)'))
   const file = await PidFile.take(path)
   t.equal(readFileSync(path, 'utf8'), ours)
   file.remove()

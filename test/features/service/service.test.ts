@@ -35,22 +35,14 @@ async function up(service: Service): Promise<{ over: Promise<void> }> {
   return { over }
 }
 
-test('signals are handled while the service runs, and then mean again what they did', async (t) => {
+test('a service handles signals while it runs, and tells whoever asks for a reload what came of it', async (t) => {
   const count = () => process.listenerCount('SIGHUP') + process.listenerCount('SIGUSR2')
   const before = count()
-  const { service } = await inThisProcess(t)
-  t.equal(count(), before)
-  const { over } = await up(service)
-  t.equal(count(), before + 2)
-  await service.stop()
-  await over
-  await until(() => count() === before, 'the handlers to be gone')
-})
-
-test('a reload reads the configuration again, and whoever asked hears what came of it', async (t) => {
   const { service, state, lines } = await inThisProcess(t)
+  t.equal(count(), before)
   t.equal(state.read, 1)
   const { over } = await up(service)
+  t.equal(count(), before + 2)
   await service.reload()
   t.equal(state.read, 2)
   t.equal(service.server.options.slots, 2)
@@ -60,6 +52,7 @@ test('a reload reads the configuration again, and whoever asked hears what came 
   t.equal(lines.filter((line) => /^no reload: slots must be /.test(line)).length, 1)
   await service.stop()
   await over
+  await until(() => count() === before, 'the handlers to be gone')
 })
 
 test('a program that runs a service is reloaded by HUP and replaced on USR2', async (t) => {

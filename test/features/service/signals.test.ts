@@ -75,10 +75,14 @@ t.test('all triples of signals end where the docs say, in every situation', asyn
   for (const situation of situations()) {
     for (const triple of triples) {
       for (const pause of pauses) {
-        const { end } = walk(situation, triple as Signal[], pause)
+        const { actions, end } = walk(situation, triple as Signal[], pause)
         const should = documented(situation, triple as Signal[], pause)
         if (end !== should)
           wrong.push(`${JSON.stringify(situation)} ${triple} ${pause}: ${end}, not ${should}`)
+        // Nothing upgrades twice, nor while stopping.
+        const mayNot = situation.upgrading || situation.isAwaited || rank[situation.doing] > 0
+        const upgrades = actions.filter((action) => action === 'upgrade').length
+        if (upgrades > (mayNot ? 0 : 1)) wrong.push(`${JSON.stringify(situation)} ${triple}`)
       }
     }
   }
@@ -86,38 +90,18 @@ t.test('all triples of signals end where the docs say, in every situation', asyn
   t.equal(triples.length, 729)
 })
 
-t.test('nothing upgrades twice, nor while starting or stopping', async (t) => {
-  const wrong: string[] = []
-  for (const situation of situations()) {
-    for (const triple of triples) {
-      const { actions } = walk(situation, triple as Signal[], 1)
-      const upgrades = actions.filter((action) => action === 'upgrade').length
-      const allowed =
-        situation.upgrading || situation.isAwaited || rank[situation.doing] > 0 ? 0 : 1
-      if (upgrades > allowed) wrong.push(`${JSON.stringify(situation)} ${triple}`)
+t.test(
+  'a TERM that is delivered several times is one, and a later one makes the stop quick',
+  async (t) => {
+    const terms: Signal[] = ['SIGTERM', 'SIGTERM', 'SIGTERM']
+    for (const doing of ['starting', 'running', 'parked', 'draining'] as const) {
+      // The first one hurries no stop that has begun otherwise.
+      const first = doing === 'draining' ? 'nothing' : 'stop'
+      t.same(walk({ doing, ...plain }, terms, 499).actions, [first, 'nothing', 'nothing'])
+      t.same(walk({ doing, ...plain }, terms, 1_000).actions, [first, 'quit', 'nothing'])
     }
-  }
-  t.same(wrong.slice(0, 10), [])
-})
-
-const terms: Signal[] = ['SIGTERM', 'SIGTERM', 'SIGTERM']
-
-t.test('a TERM that is delivered several times is one', async (t) => {
-  for (const doing of ['starting', 'running', 'parked'] as const) {
-    t.same(walk({ doing, ...plain }, terms, 499).actions, ['stop', 'nothing', 'nothing'])
-  }
-})
-
-t.test('a later TERM makes the stop quick, and a third says nothing new', async (t) => {
-  for (const doing of ['starting', 'running', 'parked'] as const) {
-    t.same(walk({ doing, ...plain }, terms, 1_000).actions, ['stop', 'quit', 'nothing'])
-  }
-})
-
-t.test('the first TERM hurries no stop that has begun otherwise', async (t) => {
-  const situation = { ...plain, doing: 'draining' } as const
-  t.same(walk(situation, terms, 1_000).actions, ['nothing', 'quit', 'nothing'])
-})
+  },
+)
 
 t.test('what only a server can do is done once there is one', async (t) => {
   const situation = { ...plain, doing: 'starting' } as const

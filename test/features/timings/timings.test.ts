@@ -49,20 +49,28 @@ t.test('a connection has waited since the backlog was first so long', async (t) 
   t.ok(waits.sum >= 300 + 1_000 * 1_000)
 })
 
-t.test('answers, connections, waits and starts are measured from what happens', async (t) => {
-  const scene = new Scene({ startKids: 1 })
+/** Timings that see what kid 1 says before the core does. */
+function watching(scene: Scene) {
   const timings = new Timings()
-  const see = (line: string, type: 'idle' | 'accepted' | 'done', rest: object) => {
+  const see = (line: string, kid = 1) =>
     timings.see(
       scene.state,
-      { type: 'status', kid: 1, status: { type, ...rest } as never },
+      { type: 'status', kid, status: parseStatus(line) as Status },
       scene.now,
     )
+  const says = (line: string) => {
+    see(line)
     scene.says(1, line)
   }
+  return { timings, see, says }
+}
+
+t.test('answers, connections, waits and starts are measured from what happens', async (t) => {
+  const scene = new Scene({ startKids: 1 })
+  const { timings, see, says } = watching(scene)
   scene.turn()
   scene.now += 300
-  see('idle 1', 'idle', { slots: 1 })
+  says('idle 1')
   scene.turn()
   scene.arrive(1)
   timings.see(scene.state, { type: 'turn', depths: scene.depths() }, scene.now)
@@ -70,30 +78,21 @@ t.test('answers, connections, waits and starts are measured from what happens', 
   scene.now += 2
   const seq = scene.kid(1).order?.seq
   scene.queues[0] = 0
-  see(`accepted ${seq} 1`, 'accepted', { seq, count: 1 })
+  says(`accepted ${seq} 1`)
   scene.now += 40
-  see(`done ${seq} 1`, 'done', { seq, count: 1 })
+  says(`done ${seq} 1`)
   t.strictSame(held(timings.starts), [[500, 1]])
   t.strictSame(held(timings.answers), [[2.5, 1]])
   t.strictSame(held(timings.waits), [[2.5, 1]])
   t.strictSame(held(timings.connections), [[50, 1]])
-  timings.see(scene.state, { type: 'status', kid: 9, status: { type: 'idle', slots: 1 } }, 0)
-  timings.see(
-    scene.state,
-    { type: 'status', kid: 1, status: { type: 'done', seq: 99, count: 1 } },
-    scene.now,
-  )
+  see('idle 1', 9)
+  see('done 99 1')
   t.equal(sum(timings.connections.counts), 1, 'what a kid makes up is not measured')
 })
 
 t.test('a request on a kept connection has waited since its kid said so', async (t) => {
   const scene = Scene.ready({ startKids: 1 })
-  const timings = new Timings()
-  const says = (line: string) => {
-    const status = parseStatus(line) as Status
-    timings.see(scene.state, { type: 'status', kid: 1, status }, scene.now)
-    scene.says(1, line)
-  }
+  const { timings, says } = watching(scene)
   scene.rush(1)
   scene.answers(1, 1)
   for (const line of ['park 1 1', 'resume 1 1', 'park 1 1']) says(line)

@@ -54,7 +54,7 @@ t.test('members may leave and come while the roll is read', async (t) => {
 })
 
 /** By how many bytes the old generation grows while 20,000 objects of 1 kB come and go, after a major collection. */
-function growth(crowd: Pick<ArraySet<object>, 'add' | 'delete'>): number {
+function growth(crowd: ArraySet<object>): number {
   const present: object[] = []
   const change = (times: number) => {
     for (let i = 0; i < times; i++) {
@@ -77,7 +77,6 @@ function oldGeneration(): number {
 }
 
 t.test('those that have left do not get old', async (t) => {
-  const [ofRoll, ofSet] = [growth(new ArraySet()), growth(new Set())]
-  t.ok(ofRoll < 2e6, `${ofRoll} bytes`)
-  t.comment(`a Set: ${ofSet} bytes`)
+  const grown = growth(new ArraySet())
+  t.ok(grown < 2e6, `${grown} bytes`)
 })

@@ -2,33 +2,22 @@
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import {
   LINGER_BYTES,
   LINGER_MOST,
   LINGER_TIME,
 } from '../../../src/features/handlers/sockets/lingering.js'
-import type {
-  HalfOpen,
-  SocketConnection,
-} from '../../../src/features/handlers/sockets/socket-connection.js'
+import type { HalfOpen } from '../../../src/features/handlers/sockets/socket-connection.js'
+import type { HeldEvents } from '../../../src/kid/kernel/contract.js'
 import type { Handler, Kid } from '../../../src/kid/kernel/handler/handler.js'
-import { until, within } from '../../harness/processes.js'
-import { shortDirectory } from '../../system/observe.js'
+import type { ListenAddress } from '../../../src/options/listen-address.js'
+import { pass, until, within } from '../../harness/processes.js'
+import { anyPath, anyPort } from '../../system/sockets.js'
 import { startAccepting } from './accepting.js'
 
 /** What became of the connections of a test. */
-interface Stage {
-  complete: number
-  closed: number
-  gone: number
-  readonly connections: SocketConnection[]
-  readonly told: string[]
-  readonly failures: unknown[]
-  /** A client, which reads all that comes. */
-  client(): Client
-}
+type Stage = Awaited<ReturnType<typeof stage>>
 
 class Client {
   readonly socket: Socket
@@ -55,36 +44,33 @@ async function stage(
   t: Test,
   handler: Handler,
   halfOpen: HalfOpen = 'auto',
-  unix = false,
-): Promise<Stage> {
+  where: ListenAddress = anyPort,
+) {
   const failures: unknown[] = []
   const log = { error: ({ err }: { err: unknown }) => void failures.push(err) }
   const kid = { log } as unknown as Kid
-  const ears = () => ({
+  const ears = (): HeldEvents => ({
     complete: () => void now.complete++,
     clientGone: () => void now.gone++,
     closed: () => void now.closed++,
   })
-  const where = unix
-    ? ({ kind: 'unix', name: 'a', path: join(shortDirectory(t), 's') } as const)
-    : ({ kind: 'tcp', name: 'a', host: '127.0.0.1', port: 0 } as const)
   const { address, connections, told } = await startAccepting(t, where, {
     kid: () => kid,
     handler,
     halfOpen,
     ears,
   })
-  const to = address.port === undefined ? { path: address.path as string } : { port: address.port }
   const clients: Client[] = []
-  const now: Stage = {
+  const now = {
     complete: 0,
     closed: 0,
     gone: 0,
     connections,
     told,
     failures,
+    /** A client, which reads all that comes. */
     client: () => {
-      const client = new Client(to)
+      const client = new Client(address)
       clients.push(client)
       return client
     },
@@ -96,13 +82,20 @@ async function stage(
   return now
 }
 
-const later = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds))
+/** Looks at all connections, as a kid does from time to time, until `done`. */
+function lookUntil({ connections }: Stage, done: () => boolean): Promise<void> {
+  return until(() => {
+    for (const connection of connections) connection.look()
+    return done()
+  }, 'it to be found')
+}
 
 /** Each ends its side some way, and reads nothing. */
 const answers: Record<string, Handler> = {
   'at once': (socket) => void socket.end('bye'),
+  'at a Unix socket': (socket) => void socket.end('bye'),
   'after an await': async (socket) => {
-    await later(5)
+    await pass(5)
     socket.end('bye')
   },
   'from a timer of its own': (socket) => void setTimeout(() => socket.end('bye'), 5),
@@ -126,7 +119,7 @@ const answers: Record<string, Handler> = {
 
 for (const [how, handler] of Object.entries(answers)) {
   t.test(`a handler that answers ${how} is done with a client that says more`, async (t) => {
-    const now = await stage(t, handler)
+    const now = await stage(t, handler, 'auto', how.includes('Unix') ? anyPath(t) : anyPort)
     const client = now.client()
     client.socket.write('hello')
     await within(client.ended, 'the answer')
@@ -202,7 +195,7 @@ t.test('a handler that reads later on purpose gets all that was sent', async (t)
   let bytes = 0
   const now = await stage(t, async (socket) => {
     socket.pause()
-    await later(50)
+    await pass(50)
     for await (const piece of socket.iterator({ destroyOnReturn: false })) bytes += piece.length
     socket.end(`got ${bytes}`)
   })
@@ -237,7 +230,7 @@ t.test('what the end of a client means', async (t) => {
   // Reads to the end and answers a moment later.
   const query: Handler = async (socket) => {
     for await (const _ of socket.iterator({ destroyOnReturn: false }));
-    await later(20)
+    await pass(20)
     socket.end('late')
   }
   const byEvents: Handler = (socket) => {
@@ -272,22 +265,14 @@ t.test('what the end of a client means', async (t) => {
     client.socket.end('hello')
     await within(client.ended, `the end: ${halfOpen}`)
     t.equal(client.text, answer, halfOpen)
+    if (handler === byEvents && answer === '') {
+      await until(() => /: an answer was lost: /.test(now.told[0] ?? ''), 'the loss to be told')
+    }
     await until(() => now.closed === 1, 'it to close')
   }
 })
 
-t.test('an answer that comes too late is told of', async (t) => {
-  const now = await stage(t, (socket) => {
-    socket.resume().once('end', () => setTimeout(() => socket.end('late'), 20))
-  })
-  const client = now.client()
-  client.socket.end('hello')
-  await until(() => now.told.length > 0, 'it to be told')
-  t.match(now.told[0], /: an answer was lost: /)
-})
-
 t.test('the reset of a client is noticed although the handler does not read', async (t) => {
-  let signal: AbortSignal | undefined
   const full = Buffer.alloc(1_000_000)
   const now = await stage(t, async (socket) => {
     socket.pause()
@@ -297,12 +282,8 @@ t.test('the reset of a client is noticed although the handler does not read', as
   client.socket.write(full)
   await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'it to be full')
   client.socket.resetAndDestroy()
-  await until(() => {
-    for (const connection of now.connections) connection.look()
-    return now.closed === 1
-  }, 'it to be found')
+  await lookUntil(now, () => now.closed === 1)
   t.ok(now.gone > 0)
-  t.equal(signal, undefined)
 })
 
 t.test(
@@ -316,10 +297,7 @@ t.test(
     client.socket.write(Buffer.alloc(1_000_000))
     await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'it to be full')
     client.socket.resetAndDestroy()
-    await until(() => {
-      for (const connection of now.connections) connection.look()
-      return now.gone > 0
-    }, 'it to be found')
+    await lookUntil(now, () => now.gone > 0)
     t.notOk(now.connections[0]?.socket.destroyed)
     now.connections[0]?.socket.resume()
     await until(() => now.closed === 1, 'it to close')
@@ -336,35 +314,26 @@ t.test('a handler that waits for words that never come is not waited for', async
   checks[0]?.socket.end()
   await until(() => now.connections.length === 2, 'both')
   checks[1]?.socket.resetAndDestroy()
-  await until(() => {
-    for (const connection of now.connections) connection.look()
-    return now.closed === 2
-  }, 'it to be seen')
+  await lookUntil(now, () => now.closed === 2)
 })
 
-t.test('an error that nobody listens for ends nothing but its connection', async (t) => {
-  const now = await stage(t, (socket) => {
-    socket.removeAllListeners()
-    socket.destroy(new Error('on purpose'))
-  })
-  now.client()
-  await until(() => now.closed === 1, 'it to close')
-  t.strictSame(now.told, ['the connection failed: on purpose'])
-})
-
-t.test('a handler that has a listener for errors gets them', async (t) => {
-  let heard: Error | undefined
-  const now = await stage(t, (socket) => {
-    socket.on('error', (error) => {
-      heard = error
-    })
-    socket.destroy(new Error('on purpose'))
-  })
-  now.client()
-  await until(() => now.closed === 1, 'it to close')
-  t.match(heard, { message: 'on purpose' })
-  t.strictSame(now.told, [])
-})
+t.test(
+  'an error ends nothing but its connection, and is told if nobody listens for it',
+  async (t) => {
+    for (const listens of [false, true]) {
+      const heard: string[] = []
+      const now = await stage(t, (socket) => {
+        if (listens) socket.on('error', ({ message }) => heard.push(message))
+        else socket.removeAllListeners()
+        socket.destroy(new Error('on purpose'))
+      })
+      now.client()
+      await until(() => now.closed === 1, 'it to close')
+      t.strictSame(heard, listens ? ['on purpose'] : [])
+      t.strictSame(now.told, listens ? [] : ['the connection failed: on purpose'])
+    }
+  },
+)
 
 t.test('a handler that fails is told, and its connection closes', async (t) => {
   for (const handler of [
@@ -372,7 +341,7 @@ t.test('a handler that fails is told, and its connection closes', async (t) => {
       throw new Error('at once')
     },
     async () => {
-      await later(5)
+      await pass(5)
       throw new Error('later')
     },
   ]) {
@@ -382,15 +351,4 @@ t.test('a handler that fails is told, and its connection closes', async (t) => {
     t.equal(now.complete, 1)
     t.equal(now.failures.length, 1)
   }
-})
-
-t.test('a connection of a Unix socket ends in the same way', async (t) => {
-  const now = await stage(t, (socket) => void socket.end('bye'), 'auto', true)
-  const client = now.client()
-  client.socket.write('hello')
-  await within(client.ended, 'the answer')
-  t.equal(client.text, 'bye')
-  await until(() => now.complete === 1, 'it to be complete')
-  client.socket.end()
-  await until(() => now.closed === 1, 'it to close')
 })

@@ -47,39 +47,32 @@ function make(path: string, mode: number, owner?: { uid: number; gid: number }):
   return path
 }
 
-test('a directory that only its owner writes to is open to nobody else', async (t) => {
+test('a path is open to them from the first directory in which all may write', async (t) => {
   const place = directory(t)
-  t.equal(openTo(join(place, 'new'), kids), undefined)
-  make(join(place, 'a'), 0o775)
-  t.equal(openTo(join(place, 'a/new'), kids), undefined, 'it is not their group')
-  t.equal(openTo(join(place, 'no/such/directory'), kids), undefined, 'opening it says so')
-})
-
-test('one that all write to is, and all that is below it', async (t) => {
-  const place = directory(t)
-  const open = make(join(place, 'open'), 0o777)
-  const below = make(join(open, 'below'), 0o755)
-  t.equal(openTo(join(open, 'new'), kids), open)
-  t.equal(openTo(join(below, 'new'), kids), open)
-})
-
-test('where nobody takes away what is not his own, only what is there already is safe', async (t) => {
-  const place = directory(t)
-  const shared = make(join(place, 'shared'), 0o1777)
-  writeFileSync(join(shared, 'there'), '')
-  t.equal(openTo(join(shared, 'there'), kids), undefined)
-  t.equal(openTo(join(shared, 'new'), kids), shared)
-  t.equal(openTo(join(make(join(shared, 'below'), 0o755), 'new'), kids), undefined)
-})
-
-test('a link counts with the place that it stands in', async (t) => {
-  const place = directory(t)
-  const open = make(join(place, 'open'), 0o777)
-  const closed = make(join(place, 'closed'), 0o755)
-  symlinkSync(closed, join(open, 'link'))
-  t.equal(openTo(join(open, 'link/new'), kids), open)
-  symlinkSync(open, join(closed, 'link'))
-  t.equal(openTo(join(closed, 'link/new'), kids), open)
+  const modes = { group: 0o775, closed: 0o755, open: 0o777, shared: 0o1777 }
+  for (const [name, mode] of Object.entries(modes)) make(join(place, name), mode)
+  for (const name of ['open/below', 'shared/below']) make(join(place, name), 0o755)
+  writeFileSync(join(place, 'shared/there'), '')
+  symlinkSync(join(place, 'closed'), join(place, 'open/link'))
+  symlinkSync(join(place, 'open'), join(place, 'closed/link'))
+  for (const [path, open] of Object.entries({
+    new: undefined,
+    // It is not their group.
+    'group/new': undefined,
+    // Opening it says so.
+    'no/such/directory': undefined,
+    'open/new': 'open',
+    'open/below/new': 'open',
+    // Where nobody takes away what is not his own, only what is there already is safe.
+    'shared/there': undefined,
+    'shared/new': 'shared',
+    'shared/below/new': undefined,
+    // A link counts with the place that it stands in.
+    'open/link/new': 'open',
+    'closed/link/new': 'open',
+  })) {
+    t.equal(openTo(join(place, path), kids), open && join(place, open), path)
+  }
 })
 
 test('their own directory and those of their groups are open to them', {

@@ -11,9 +11,9 @@ import { openAll } from '../../../src/parent/server/open-all.js'
 import { binding } from '../../../src/system/binding.js'
 import { closeListener } from '../../../src/system/sockets/listeners.js'
 import { needsMore } from '../../options/left-out.js'
-import { leavesNothingOpen } from '../../system/observe.js'
+import { sameDescriptors } from '../../system/observe.js'
 
-leavesNothingOpen(t)
+const nothingIsLeft = sameDescriptors()
 
 const handler: PreforkerOptions = { handler: 'h.js' }
 /** Addresses with the word PORT, because any may be free. */
@@ -127,3 +127,5 @@ for (const [from, to, expected, serves] of changes) {
     end(old)
   })
 }
+
+t.test('no descriptor is left open', nothingIsLeft)

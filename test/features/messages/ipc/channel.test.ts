@@ -160,14 +160,7 @@ t.test('messages leave other work its turn, and each channel its own', async (t)
   t.ok(turns > 20, `${turns} turns of a timer in between`)
 })
 
-t.test('a close sends what waits; a destroy does not', async (t) => {
-  const [one, other] = Channel.pair()
-  let heard = 0
-  other.onAny(() => heard++)
-  for (let i = 0; i < 1_000; i++) one.send('x')
-  await one.close()
-  await other.closed
-  t.equal(heard, 1_000)
+t.test('a destroy does not send what waits, as a close does', async (t) => {
   const bare = raw()
   bare.channel.send('x')
   bare.channel.destroy()

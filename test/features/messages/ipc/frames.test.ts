@@ -1,33 +1,9 @@
 /** The frames of a channel: whatever way the bytes arrive, the same frames come out; other bytes are refused. */
 
 import t from 'tap'
-import { ChannelError } from '../../../../src/features/messages/ipc/errors.js'
-import {
-  type Data,
-  encodeFrame,
-  type Frame,
-  FrameReader,
-} from '../../../../src/features/messages/ipc/frames.js'
+import { type Data, encodeFrame, type Frame } from '../../../../src/features/messages/ipc/frames.js'
 import fc from '../../../fast-check.js'
-import { mutate } from './mutate.js'
-
-const maxMessage = 8_192
-
-/** Every frame in these chunks, and why the rest is none. */
-function read(chunks: readonly Buffer[]): { frames: Frame[]; refusal: string } {
-  const reader = new FrameReader(maxMessage)
-  const frames: Frame[] = []
-  try {
-    for (const chunk of chunks) {
-      reader.feed(chunk)
-      for (let frame = reader.next(); frame !== undefined; frame = reader.next()) frames.push(frame)
-    }
-    return { frames, refusal: reader.isWithin ? 'within a message' : '' }
-  } catch (error) {
-    if (!(error instanceof ChannelError) || error.code !== 'MALFORMED') throw error
-    return { frames, refusal: error.message.replace('the other side has sent ', '') }
-  }
-}
+import { mutate, read } from './mutate.js'
 
 const message = (type: string, data?: Data) => Buffer.concat(encodeFrame('message', type, 0, data))
 

@@ -39,7 +39,7 @@ export function mutate(seed: number, count: number): Mutated {
     if (!isDeepStrictEqual(whole, pieces)) {
       throw new Error(`seed ${seed}, stream ${i}: cut at ${cut} it reads otherwise`)
     }
-    if (whole.refused) all.refused++
+    if (!['', 'within a message'].includes(whole.refusal)) all.refused++
     all.read += whole.frames.length
   }
   return all
@@ -60,7 +60,8 @@ function change(bytes: Buffer, below: (limit: number) => number): Buffer {
   }
 }
 
-function read(chunks: readonly Buffer[]): { frames: Frame[]; refused: boolean } {
+/** Every frame in these chunks, and why the rest is none. */
+export function read(chunks: readonly Buffer[]): { frames: Frame[]; refusal: string } {
   const reader = new FrameReader(8_192)
   const frames: Frame[] = []
   try {
@@ -68,9 +69,9 @@ function read(chunks: readonly Buffer[]): { frames: Frame[]; refused: boolean } 
       reader.feed(chunk)
       for (let frame = reader.next(); frame !== undefined; frame = reader.next()) frames.push(frame)
     }
+    return { frames, refusal: reader.isWithin ? 'within a message' : '' }
   } catch (error) {
     if (!(error instanceof ChannelError) || error.code !== 'MALFORMED') throw error
-    return { frames, refused: true }
+    return { frames, refusal: error.message.replace('the other side has sent ', '') }
   }
-  return { frames, refused: false }
 }
