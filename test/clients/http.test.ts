@@ -6,14 +6,13 @@ import { createServer as createHttpServer, type RequestListener } from 'node:htt
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { ask, Connection, type Place } from './http.js'
+import { ask, bodyOf, Connection } from './http.js'
 
-async function listening(t: Test, server: Server): Promise<Place> {
+async function listening(t: Test, server: Server): Promise<number> {
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => server.close())
-  const { port } = server.address() as AddressInfo
-  return { kind: 'tcp', name: '', host: '127.0.0.1', port }
+  return (server.address() as AddressInfo).port
 }
 
 const app = (listener: RequestListener) => createHttpServer(listener)
@@ -107,6 +106,6 @@ test('nobody listens, or the client goes', async (t) => {
   await connection.connected
   await connection.leave('reset')
   t.match(await answer, { failed: 'left' })
-  const none = { kind: 'unix', name: '', path: '/nowhere/at/all' } as const
-  t.match(await ask(none, { path: '/' }), { failed: 'refused', sentAt: undefined })
+  t.match(await ask('/nowhere/at/all'), { failed: 'refused', sentAt: undefined })
+  await t.rejects(bodyOf('unix:/nowhere/at/all'), /has failed \(refused\)/)
 })

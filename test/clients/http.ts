@@ -2,6 +2,7 @@
  * The HTTP client of tests. It notes of every request what came of it and when, and never repeats one by itself.
  *
  *     const answer = await ask(place, { path: '/' })          // on a new connection
+ *     const text = await bodyOf(served, '/')                  // the same, if it must go well
  *     const connection = new Connection(place)                // on one that is kept
  *     await connection.ask({ path: '/a', body: 'a body' })
  *     await Promise.all([connection.ask(one), connection.ask(two)])   // pipelined
@@ -11,15 +12,16 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
+import { afterFairTime } from '../harness/fair-time.js'
 import { ResponseReader } from './response.js'
-import { connectTo, type Place } from './tcp.js'
+import { connectTo, type Place, placeOf, type Where } from './tcp.js'
 
 export type { Place }
 
-/** How long, in milliseconds, a request may take altogether, unless it says otherwise. */
+/** How long, in milliseconds of fair time, a request may take altogether, unless it says otherwise. */
 const patience = 20_000
-/** So many bytes of a body are kept as text. */
-const mostText = 64 * 1024
+/** So many bytes of a body are kept as text, unless its request says otherwise. */
+const usualText = 64 * 1024
 
 /** Milliseconds of a clock that all processes of this machine share. */
 export function now(): number {
@@ -35,7 +37,10 @@ export interface Request {
   readonly body?: string | Buffer | AsyncIterable<string | Buffer>
   /** Called after each part of the response; nothing more is read until it has settled. */
   readonly taking?: (part: Buffer) => Promise<void> | undefined
+  /** Called when the head of the response has come: its body may never end. */
+  readonly begun?: (headers: Answer['headers']) => void
   readonly timeout?: number
+  readonly mostText?: number
 }
 
 /**
@@ -66,7 +71,7 @@ export interface Answer {
   readonly status: number
   /** Names are in lower case. */
   readonly headers: Readonly<Record<string, string>>
-  /** The beginning of the body; all of it up to 64 KiB. */
+  /** The beginning of the body; all of it up to `mostText`, which is 64 KiB. */
   readonly text: string
   /** Of the whole body, in bytes. */
   readonly size: number
@@ -76,11 +81,31 @@ export interface Answer {
   readonly failed: Failure | undefined
 }
 
+/** A request, or the path of a plain GET. */
+export type Asked = Request | string
+
+function requestOf(asked: Asked): Request {
+  return typeof asked === 'string' ? { path: asked } : asked
+}
+
 /** One request on a connection of its own. Never rejects. */
-export function ask(place: Place, request: Request): Promise<Answer> {
-  const connection = new Connection(place)
+export function ask(where: Where, asked: Asked = '/'): Promise<Answer> {
+  const connection = new Connection(where)
+  const request = requestOf(asked)
   const headers = { Connection: 'close', ...request.headers }
   return connection.ask({ ...request, headers }).finally(() => connection.leave())
+}
+
+/** The body of such a request. Rejects unless the answer is whole and has the status 200. */
+export async function bodyOf(where: Where, asked?: Asked): Promise<string> {
+  const { path, failed, status, text } = await ask(where, asked)
+  if (failed === undefined && status === 200) return text
+  throw new Error(`the request for ${path} has failed (${failed ?? status}): ${text}`)
+}
+
+/** The same for a body in JSON. */
+export async function jsonOf<Told>(where: Where, asked?: Asked): Promise<Told> {
+  return JSON.parse(await bodyOf(where, asked))
 }
 
 /** A request that has no whole answer yet. */
@@ -110,7 +135,8 @@ export class Connection {
   /** Requests are sent one after another. */
   #sending = Promise.resolve()
 
-  constructor(place: Place) {
+  constructor(where: Where) {
+    const place = placeOf(where)
     const socket = connectTo(place)
     this.socket = socket
     socket.setNoDelay()
@@ -143,7 +169,9 @@ export class Connection {
   }
 
   /** Settles when it is over, however it went; never rejects. Asked again before that, it pipelines. */
-  ask(request: Request): Promise<Answer> {
+  ask(asked: Asked = '/'): Promise<Answer> {
+    const request = requestOf(asked)
+    const { mostText = usualText, timeout = patience } = request
     const method = request.method ?? (request.body === undefined ? 'GET' : 'POST')
     const hash = createHash('sha1')
     const kept: Buffer[] = []
@@ -156,6 +184,7 @@ export class Connection {
       head: (status, headers) => {
         Object.assign(noted, { status, headers })
         if (/close/i.test(headers.connection ?? '')) this.#isKept = false
+        request.begun?.(headers)
       },
       body: (part) => {
         hash.update(part)
@@ -168,9 +197,9 @@ export class Connection {
       },
     })
     return new Promise((resolve) => {
-      const timer = setTimeout(() => this.#end('timeout'), request.timeout ?? patience)
+      const over = afterFairTime(timeout, () => this.#end('timeout'))
       const settle = (failed?: Failure) => {
-        clearTimeout(timer)
+        over()
         const text = Buffer.concat(kept).toString('utf8', 0, mostText)
         resolve(Object.assign(noted, { endedAt: now(), text, sum: hash.digest('hex'), failed }))
       }

@@ -1,20 +1,57 @@
 /** A client that connects, says something or nothing, and tells what became of it; every connection has a time limit. */
 
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
-import { connect as connectSecurely } from 'node:tls'
+import { type ConnectionOptions, connect as connectSecurely } from 'node:tls'
 import type { SocketAddress } from 'preforkd'
 import { afterFairTime } from '../harness/fair-time.js'
 import { patience } from '../harness/processes.js'
 
-/** Where a server listens. `secure`: clients speak TLS there. */
-export type Place = SocketAddress & { readonly secure?: boolean }
+/** Where a server listens. `secure`: clients speak TLS there, with the options of `handshake`, and trust any certificate unless they say otherwise. */
+export type Place = SocketAddress & {
+  readonly secure?: boolean
+  readonly handshake?: ConnectionOptions
+}
 
-export function connectTo(place: Place, options: { allowHalfOpen?: boolean } = {}): Socket {
+/** A place, a port of 127.0.0.1, the path of a socket, an address as the log has it, a `Served`, or a `Run` that is ready. */
+export type Where =
+  | Place
+  | number
+  | string
+  | { readonly server: { readonly addresses: readonly SocketAddress[] } }
+  | { readonly log: readonly Readonly<Record<string, unknown>>[] }
+
+/** @throws Error if a server has no such listener */
+export function placeOf(where: Where | undefined, listener = 0): Place {
+  if (where === undefined) throw new Error('the server has no address')
+  if (typeof where === 'number') return { kind: 'tcp', name: '', host: '127.0.0.1', port: where }
+  if (typeof where === 'string') {
+    const [, host, port] = /^\[?([^/\]]*)\]?:(\d+)$/.exec(where) ?? []
+    if (host === undefined) return { kind: 'unix', name: '', path: where.replace(/^unix:/, '') }
+    return { kind: 'tcp', name: '', host, port: Number(port) }
+  }
+  if ('kind' in where) return where
+  if ('server' in where) return placeOf(where.server.addresses[listener])
+  const ready = where.log.find(({ msg }) => String(msg).startsWith('ready: '))
+  return placeOf((ready?.addresses as string[] | undefined)?.[listener])
+}
+
+/** For clients that are not ours. */
+export function portOf(where: Where, listener = 0): number {
+  const place = placeOf(where, listener)
+  if (place.kind !== 'tcp') throw new Error('the server has no port')
+  return place.port
+}
+
+export function connectTo(
+  place: Place,
+  options: { allowHalfOpen?: boolean; localAddress?: string } = {},
+): Socket {
   const to: NetConnectOpts =
     place.kind === 'unix'
       ? { path: place.path, ...options }
       : { host: place.host, port: place.port, ...options }
-  return place.secure ? connectSecurely({ ...to, rejectUnauthorized: false }) : connect(to)
+  if (!place.secure) return connect(to)
+  return connectSecurely({ ...to, rejectUnauthorized: false, ...place.handshake })
 }
 
 /** `ok`: an answer and a proper end; `closed`: a proper end without one. */
@@ -51,11 +88,10 @@ export class Client {
   #text = ''
   #waiting: { pattern: RegExp; resolve: () => void }[] = []
 
-  constructor(address: Place | undefined, options: ClientOptions = {}) {
-    if (address === undefined) throw new Error('the server has no address')
+  constructor(where: Where | undefined, options: ClientOptions = {}) {
     const begun = performance.now()
     const { send, timeout = patience, halfClose = false } = options
-    const socket = connectTo(address)
+    const socket = connectTo(placeOf(where))
     this.socket = socket
     let result: Result = 'closed'
     let answeredAfter: number | undefined
