@@ -1,23 +1,21 @@
 /** Examples: each runs as its first comment says, and so does the code on the pages. */
 
-import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { request } from 'node:http'
-import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import pTimeout from 'p-timeout'
 import { scgi } from 'preforkd/scgi'
 import { io } from 'socket.io-client'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../src/cli/flags.js'
 import { checkOption, parseOptions } from '../src/options/parse.js'
 import { defaultText, type OptionName } from '../src/options/registry.js'
-import { Client } from './clients/tcp.js'
+import { ask, bodyOf } from './clients/http.js'
+import { Client, portOf } from './clients/tcp.js'
+import { get } from './features/http/serving.js'
 import { request as scgiRequest } from './features/scgi/requests.js'
 import { Serving } from './features/scgi/serving.js'
 import { complaints } from './harness/complaints.js'
-import { patience, until } from './harness/processes.js'
+import { until, within } from './harness/processes.js'
 import { freePorts, printed, Run, serve } from './harness/run.js'
 import { accepting, peerDirectory, startPeer, without } from './process/peers.js'
 
@@ -28,10 +26,6 @@ const command = join(root, 'dist/cli/main.js')
 function start(t: Test, args: readonly string[], env: Record<string, string> = {}): Promise<Run> {
   return serve(t, args, { cwd: root, env })
 }
-
-/** The port of the ready line. */
-const portOf = ({ log }: Run) =>
-  Number(log.map(({ msg }) => / on [\d.]+:(\d+)/.exec(msg)?.[1]).find(Boolean))
 
 const handlerOf = (example: string) => ['--handler', `examples/${example}/handler.js`]
 
@@ -138,11 +132,10 @@ t.test(
 t.test('http answers while another kid is blocked', async (t) => {
   const flags = ['--protocol', 'http', '--kids', '2']
   const server = await start(t, [...handlerOf('http'), ...flags], { SLOW_MS: '300' })
-  const get = (path: string) => server.ask({ send: `GET ${path} HTTP/1.0\r\n\r\n` })
-  const [slow, fast] = await Promise.all([get('/slow'), get('/fast')])
-  t.match(slow, /\nkid \d has slept for 300 ms\n$/)
-  t.match(fast, /\nkid \d is quick\n$/)
-  t.match(await get('/other'), /^HTTP\/1\.1 404 /)
+  const [slow, fast] = await Promise.all([bodyOf(server, '/slow'), bodyOf(server, '/fast')])
+  t.match(slow, /^kid \d has slept for 300 ms\n$/)
+  t.match(fast, /^kid \d is quick\n$/)
+  t.match(await ask(server, '/other'), { status: 404 })
   await end(t, server)
 })
 
@@ -168,51 +161,26 @@ t.test('haproxy takes its configuration', { skip: without('haproxy') }, async (t
   await run(t, 'haproxy', '-c', '-f', 'examples/proxy-protocol/haproxy.cfg')
 })
 
-/** A guest of the chat: a client of WebSocket that says short texts. */
-class Guest {
-  readonly #socket: Socket
-  readonly ended: Promise<unknown>
-  #heard = ''
-
-  constructor(t: Test, port: number) {
-    this.#socket = connect(port, '127.0.0.1').setEncoding('latin1')
-    this.ended = once(this.#socket, 'close')
-    this.#socket.on('data', (text: string) => {
-      this.#heard += text
-    })
-    this.#socket.write(
-      'GET / HTTP/1.1\r\nHost: chat\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n' +
-        'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n',
-    )
-    t.teardown(() => this.#socket.destroy())
-  }
-
-  say(text: string): void {
-    // A mask of zeros is one too.
-    const head = Buffer.from([0x81, 0x80 | text.length, 0, 0, 0, 0])
-    this.#socket.write(Buffer.concat([head, Buffer.from(text)]))
-  }
-
-  async hears(what: RegExp): Promise<void> {
-    const deadline = AbortSignal.timeout(patience)
-    while (!what.test(this.#heard)) await once(this.#socket, 'data', { signal: deadline })
-  }
+/** A guest of the chat, who asks for a WebSocket with the key that the RFC has as its example. */
+function guestOf(server: Run): Client {
+  const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n'
+  return server.client({ send: get('/', `Upgrade: websocket\r\nConnection: Upgrade\r\n${key}`) })
 }
 
 t.test('chat has room for all in one slot, and says goodbye', async (t) => {
   const program = await start(t, [...handlerOf('chat'), '--protocol', 'http'])
-  const port = portOf(program)
-  const ann = new Guest(t, port)
-  // What the RFC has as its example.
-  await ann.hears(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/)
-  await ann.hears(/guest 1 is here/)
-  const bob = new Guest(t, port)
-  await ann.hears(/guest 2 is here/)
-  bob.say('hello')
-  await Promise.all([ann, bob].map((guest) => guest.hears(/guest 2: hello/)))
+  const ann = guestOf(program)
+  await ann.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/)
+  await ann.heard(/guest 1 is here/)
+  const bob = guestOf(program)
+  await ann.heard(/guest 2 is here/)
+  // A frame of text with 5 bytes. A mask of zeros is one too.
+  bob.socket.write('\x81\x85\0\0\0\0hello', 'latin1')
+  await Promise.all([ann, bob].map((guest) => guest.heard(/guest 2: hello/)))
   const ended = end(t, program)
-  await Promise.all([ann, bob].map((guest) => guest.hears(/drain/)))
-  await Promise.all([ann.ended, bob.ended, ended])
+  await Promise.all([ann, bob].map((guest) => guest.heard(/drain/)))
+  for (const { outcome } of [ann, bob]) t.equal((await outcome).result, 'ok')
+  await ended
 })
 
 t.test('embed tells what happens, and stops by itself', async (t) => {
@@ -248,7 +216,7 @@ t.test('socket.io reaches the clients of all kids', async (t) => {
   const connected = clients.map(
     (client) => new Promise<void>((resolve) => void client.once('connect', resolve)),
   )
-  await pTimeout(Promise.all(connected), { milliseconds: patience })
+  await within(Promise.all(connected), 'both to connect')
   const heard = clients.map((client) => {
     const said: string[] = []
     return new Promise<string[]>((resolve) => {
@@ -257,7 +225,7 @@ t.test('socket.io reaches the clients of all kids', async (t) => {
   })
   for (const client of clients) client.emit('say', 'hi')
   for (const said of heard) {
-    t.strictSame(await pTimeout(said, { milliseconds: patience }), ['kid 1: hi', 'kid 2: hi'])
+    t.strictSame(await within(said, 'both to be heard'), ['kid 1: hi', 'kid 2: hi'])
   }
   t.equal(await clients[0]?.emitWithAck('count'), 2, 'kids answer each other')
   for (const client of clients) client.close()
@@ -292,23 +260,10 @@ t.test(
     const listen = ['--protocol', 'scgi', '--listen', `unix:${directory}/scgi`]
     const server = await start(t, [...handlerOf('scgi'), ...listen])
     const nginx = startPeer(t, 'nginx', ['-p', directory, '-c', file, '-e', 'stderr'])
-    await accepting({ path: socket }, nginx)
-    const get = async (path: string, body?: string) => {
-      const asked = request({
-        socketPath: socket,
-        path,
-        method: body === undefined ? 'GET' : 'POST',
-      })
-      const [response] = await pTimeout(once(asked.end(body), 'response'), {
-        milliseconds: patience,
-      })
-      let text = `${response.statusCode} `
-      for await (const piece of response) text += piece
-      return text
-    }
-    t.match(await get('/env?a=b'), /^200 CONTENT_LENGTH: "0"\n.*^QUERY_STRING: "a=b"$/ms)
-    t.equal(await get('/upper', 'hello\n'), '200 HELLO\n')
-    t.equal(await get('/other'), '404 no /other\n')
+    await accepting(socket, nginx)
+    t.match(await bodyOf(socket, '/env?a=b'), /^CONTENT_LENGTH: "0"\n.*^QUERY_STRING: "a=b"$/ms)
+    t.equal(await bodyOf(socket, { path: '/upper', body: 'hello\n' }), 'HELLO\n')
+    t.match(await ask(socket, '/other'), { status: 404, text: /^no \/other\n$/ })
     await nginx.stop()
     await end(t, server)
   },
@@ -322,8 +277,8 @@ t.test('the handlers on the page about SCGI answer', async (t) => {
   for (const [file, answer] of Object.entries(answers)) {
     const path = join(t.testdir({ [file]: codeOn('docs/scgi.md', file) }), file)
     const serving = await Serving.start(t, scgi((await import(path)).default))
-    const get = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
-    t.match((await serving.ask(get)).text, answer, file)
+    const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
+    t.match((await serving.ask(bytes)).text, answer, file)
   }
 })
 
@@ -409,7 +364,7 @@ t.test(
       ...{ node: 'systemd-socket-activate', program: '-l' },
     })
     await until(() => /Listening on 127/.test(server.stderr), 'systemd to listen')
-    const client = new Client({ kind: 'tcp', name: '', host: '127.0.0.1', port })
+    const client = new Client(port)
     t.match(await client.answered, /^kid \d+ \(pid \d+\) echoes\n$/)
     t.equal(Number(/\d+$/.exec((await server.ready()).addresses[0] ?? '')), port)
     await printed(t, ['ctl', '--control', control, 'status'])
@@ -442,7 +397,7 @@ t.test('the library example serves its handler, in some 20 lines', async (t) => 
   const listening = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
   await until(() => listening.test(program.stdout), 'it to listen')
   const port = Number(listening.exec(program.stdout)?.[1])
-  const client = new Client({ kind: 'tcp', name: '', host: '127.0.0.1', port })
+  const client = new Client(port)
   t.match((await client.outcome).text, /^hello from kid \d, pid \d+\n$/)
   await end(t, program)
   t.match(program.stdout, /1 accepted, 1 done, 0 lost\n$/)
@@ -454,11 +409,4 @@ t.test('the handler on its page greets, and has its last word', async (t) => {
   t.equal(await server.ask({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
   await end(t, server)
   t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"that was all"')
-})
-
-t.test('the kid in Python on the protocol page serves', noPython, async (t) => {
-  const cwd = t.testdir({ 'kid.py': codeOn('docs/protocol.md', 'kid.py') })
-  const server = await serve(t, ['--kid', 'python3 kid.py', '--kids', '2'], { cwd })
-  for (let i = 0; i < 3; i++) t.equal(await server.ask(), 'hello from Python\n')
-  await end(t, server)
 })

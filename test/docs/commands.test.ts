@@ -1,20 +1,11 @@
 /** Every command on a page: each block is run as it stands there, in a folder with the files of the page. */
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import {
-  chmodSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
+import { within } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
+import { peerDirectory } from '../process/peers.js'
 import { pages, root } from './pages.js'
 
 /** How many blocks run at once, and how long one may take, in milliseconds. */
@@ -84,13 +75,9 @@ function filesOf(page: string): Map<string, string> {
   return new Map([...text.join('\n').matchAll(marked)].map(([, name = '', it = '']) => [name, it]))
 }
 
-const place = mkdtempSync(join(tmpdir(), 'preforkd-'))
-t.teardown(() => rmSync(place, { recursive: true, force: true }))
-let folders = 0
-
 /** Makes a folder in which a reader of the page could be, with preforkd installed. */
-function folderFor(page: string): string {
-  const folder = join(place, `${++folders}`)
+function folderFor(t: Test, page: string): string {
+  const folder = peerDirectory(t)
   const srv = join(folder, 'srv')
   mkdirSync(join(srv, 'node_modules/.bin'), { recursive: true })
   symlinkSync(join(root, 'node_modules/tsx'), join(srv, 'node_modules/tsx'))
@@ -126,27 +113,21 @@ function folderFor(page: string): string {
   return folder
 }
 
-async function run({ page, text }: Block): Promise<string> {
-  const folder = folderFor(page)
+async function run(t: Test, { page, text }: Block): Promise<string> {
+  const folder = folderFor(t, page)
   const srv = join(folder, 'srv')
   // Where the page says /srv, it is ours.
   const moved = text.replaceAll(/(?<![\w.])\/(srv|etc|run)\//g, `${folder}/$1/`)
-  // A shell that takes too long is killed, and what then still had its output would be waited for.
+  // Whatever still has the output of the shell at its end would be waited for.
   const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${moved}`
-  const shell = spawn('sh', ['-c', script], {
-    cwd: srv,
-    env: { ...process.env, PATH: `${srv}/node_modules/.bin:${process.env.PATH}`, NODE_OPTIONS: '' },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: patience,
-  })
-  let said = ''
-  for (const stream of [shell.stdout, shell.stderr]) {
-    stream.setEncoding('utf8').on('data', (words) => {
-      said += words
-    })
+  const env = {
+    ...process.env,
+    PATH: `${srv}/node_modules/.bin:${process.env.PATH}`,
+    NODE_OPTIONS: '',
   }
-  const [code, signal] = await once(shell, 'close')
-  return code === 0 ? 'runs' : `${signal ?? code}: ${said}`
+  const shell = new Run(t, [script], { node: 'sh', program: '-c', cwd: srv, env })
+  const code = await within(shell.ended, 'the block to end', patience).catch(String)
+  return code === 0 ? 'runs' : `${code}: ${shell.stdout}${shell.stderr}`
 }
 
 t.test('each block of commands runs as it is written', async (t) => {
@@ -165,7 +146,7 @@ t.test('each block of commands runs as it is written', async (t) => {
   await Promise.all(
     Array.from({ length: atOnce }, async () => {
       for (let block = left.shift(); block !== undefined; block = left.shift()) {
-        t.equal(await run(block), 'runs', `${block.page}: ${firstLine(block)}`)
+        t.equal(await run(t, block), 'runs', `${block.page}: ${firstLine(block)}`)
       }
     }),
   )

@@ -1,18 +1,18 @@
 /** The access log in real kids: a line for each request, over HTTP and SCGI, rotation, and what kids and clients put in. */
 
-import { once } from 'node:events'
 import { existsSync, readFileSync, renameSync } from 'node:fs'
 import { connect } from 'node:http2'
-import { Agent, get } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
+import { ask, bodyOf } from '../clients/http.js'
+import { placeOf, portOf } from '../clients/tcp.js'
 import { request } from '../features/scgi/requests.js'
 import { until } from '../harness/processes.js'
 import { fixture, handler, type Served, withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
-const http = { handler: fixture('apps/sums-bodies.js'), protocol: 'http', kids: 1 } as const
+const http = httpApp('sums-bodies')
 
 /** The lines of a file, once there are so many. */
 async function linesOf(path: string, count: number): Promise<string[]> {
@@ -80,12 +80,11 @@ withServer(
   (t) => logFile(t, { ...http, accessLogFormat: 'json' }),
   async (t, served) => {
     const path = pathOf(served)
-    const ask = (url: string) => exchange(served, `GET ${url} HTTP/1.0\r\n\r\n`)
-    await ask('/old')
+    await bodyOf(served, '/old')
     await linesOf(path, 1)
     renameSync(path, `${path}.1`)
     served.server.reopenLog()
-    await ask('/new')
+    await bodyOf(served, '/new')
     const [line = ''] = await linesOf(path, 1)
     t.match(JSON.parse(line), { url: '/new', method: 'GET', status: 200, kid: 1, request: 1 })
     t.equal((await linesOf(`${path}.1`, 1)).length, 1)
@@ -114,9 +113,9 @@ const written = [/ \/healthz\?fail .*" 503 /, / \/healthz\/more .*" 200 /]
 
 withServer(
   'health checks are left out if accessLogExclude names them, unless they fail',
-  (t) => logFile(t, { ...http, handler: fixture('apps/express-health.js'), ...exclude }),
+  (t) => logFile(t, { ...httpApp('express-health'), ...exclude }),
   async (t, served) => {
-    for (const url of checks) await exchange(served, `GET ${url} HTTP/1.0\r\n\r\n`)
+    for (const url of checks) await ask(served, url)
     t.match(await linesOf(pathOf(served), 2), written)
   },
 )
@@ -129,13 +128,8 @@ withServer(
     listen: [...'abc'].map((name) => `${name}=127.0.0.1:0`),
   }),
   async (t, served) => {
-    const port = (listener: number) =>
-      (served.server.addresses[listener] as SocketAddress & { kind: 'tcp' }).port
-    const agent = new Agent()
-    const options = { agent, port: port(0), host: '127.0.0.1', rejectUnauthorized: false }
-    const [response] = await once(get({ ...options, path: '/0' }), 'response')
-    await text(response)
-    const session = connect(`http://127.0.0.1:${port(2)}`)
+    await bodyOf({ ...placeOf(served), secure: true }, '/0')
+    const session = connect(`http://127.0.0.1:${portOf(served, 2)}`)
     await text(session.request({ ':path': '/0?b' }))
     session.close()
     const lines = await linesOf(pathOf(served), 2)
@@ -153,11 +147,11 @@ withServer(
   'a request whose kid died gets a line too',
   (t) =>
     logFile(t, {
-      ...{ handler: fixture('apps/does-as-told.js'), protocol: 'http', kids: 1 },
+      ...httpApp('does-as-told'),
       logs: [/^kid 1 ended by SIGSEGV/, /^kid 1 died/],
     }),
   async (t, served) => {
-    await exchange(served, 'GET /die/SIGSEGV?now HTTP/1.0\r\n\r\n')
+    await ask(served, '/die/SIGSEGV?now')
     const [line] = await linesOf(pathOf(served), 1)
     t.match(line, /^- - - \[.*\] "GET \/die\/SIGSEGV HTTP" 502 0 "-" "-" \d+\.\d{3} 1 0$/)
   },

@@ -1,17 +1,14 @@
 /** Programs that work after their responses: a kid that leaves waits for that, but not for what never ends. */
 
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { createServer as createSecureServer } from 'node:https'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { bodyOf } from '../clients/http.js'
 import { within } from '../harness/processes.js'
-import { fixture, type Served, type ServerOptions, withNewServer } from '../harness/served.js'
-
-const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
-process.on('exit', () => rmSync(folder, { recursive: true }))
+import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
 
 /** Longer than the kernel and TLS have to say anything beside the answer, in milliseconds. */
 const slow = 500
@@ -31,21 +28,22 @@ const secureService = createSecureServer({ key: pem, cert: pem }, (_request, res
 }).listen(0, '127.0.0.1')
 await Promise.all([service, secureService].map((each) => once(each.unref(), 'listening')))
 
-let number = 0
 /** A server whose program notes what it has done in a file. `done` reads that once the server has stopped. */
 function withWorker(
   title: string,
   options: ServerOptions,
   body: (t: Test, served: Served, done: () => Promise<string[]>) => Promise<void>,
 ): void {
-  const file = join(folder, String(number++))
-  writeFileSync(file, '')
   const ports = [service, secureService].map((each) => String((each.address() as AddressInfo).port))
-  const appArgs = [file, ...ports]
-  const env = { NODE_EXTRA_CA_CERTS: certificate }
-  const app = fixture('listening/afterwards.js')
-  withNewServer(title, { app, appArgs, env, kids: 1, ...options }, async (t, served) => {
-    await within(served.server.start(), 'the server to start')
+  let file = ''
+  const all = (t: Test) => {
+    file = join(t.testdir({ done: '' }), 'done')
+    const app = { app: fixture('listening/afterwards.js'), appArgs: [file, ...ports] }
+    // The limits of a server run in wall time, which a busy machine uses up.
+    const patient = { readyTimeout: 120_000, stopTimeout: 300_000 }
+    return { ...app, ...patient, env: { NODE_EXTRA_CA_CERTS: certificate }, kids: 1, ...options }
+  }
+  withServer(title, all, async (t, served) => {
     await body(t, served, async () => {
       await within(served.server.stop(), 'the server to stop', 20_000)
       return readFileSync(file, 'utf8').split('\n').filter(Boolean).sort()
@@ -53,9 +51,6 @@ function withWorker(
     for (const socket of sockets) socket.destroy()
   })
 }
-
-const ask = async (served: Served, path: string) =>
-  served.ask({ send: `GET /${path} HTTP/1.0\r\n\r\n` })
 
 /** Which service what asks. */
 const isAsked: Record<string, Server> = {
@@ -70,8 +65,8 @@ for (const what of [
     {},
     async (t, served, done) => {
       const asked = isAsked[what] && once(isAsked[what], 'connection')
-      t.match((await ask(served, encodeURI(what))).text, /accepted$/)
-      await asked
+      t.equal(await bodyOf(served, encodeURI(`/${what}`)), 'accepted')
+      if (asked) await within(asked, 'the program to ask the service')
       t.same(await done(), [what])
     },
   )
@@ -81,19 +76,20 @@ withWorker(
   'what comes again, or is too far away, holds up nobody',
   { stopTimeout: 3_600_000 },
   async (t, served, done) => {
-    for (const path of ['again', 'interval', 'profile', 'socket']) await ask(served, path)
+    for (const path of ['again', 'interval', 'profile', 'socket']) await bodyOf(served, `/${path}`)
     t.same(await done(), ['socket'])
   },
 )
 
 withWorker(
   'what is cut is named',
-  { stopTimeout: 2_000, logs: [/^the program must end although .*: an answer of 127/] },
+  // In what is left of this time the kid must look, log and end, also on a busy machine.
+  { stopTimeout: 8_000, logs: [/^the program must end although .*: an answer of 127/] },
   async (t, served, done) => {
     service.removeAllListeners('connection')
     service.on('connection', (socket) => sockets.add(socket.on('error', () => {})))
     const asked = once(service, 'connection')
-    await ask(served, 'socket')
+    await bodyOf(served, '/socket')
     await within(asked, 'the program to ask the service')
     t.same(await done(), [])
     t.match(await served.logged(/^the program must end/), { cut: 1 })

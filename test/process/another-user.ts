@@ -1,12 +1,24 @@
 /** Why kids cannot run as another user here. For tests that need it. */
 
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 const read = fileURLToPath(new URL('../../dist/kid/main.js', import.meta.url))
 
 /** The reason to skip such a test; false if they can. */
 export const noOtherUser: string | false = reason()
+
+/** What /etc/passwd says of the user nobody. */
+export function userNobody() {
+  const entry = /^nobody:.*$/m.exec(readFileSync('/etc/passwd', 'utf8'))?.[0] ?? ''
+  const [, , uid, gid, , HOME, SHELL] = entry.split(':')
+  return {
+    uid: Number(uid),
+    gid: Number(gid),
+    env: { HOME, USER: 'nobody', LOGNAME: 'nobody', SHELL },
+  }
+}
 
 function reason(): string | false {
   if (process.geteuid?.() !== 0) return 'needs root'

@@ -3,21 +3,13 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
-import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:http2'
-import { text } from 'node:stream/consumers'
-import type { SocketAddress } from 'preforkd'
+import { ask, bodyOf } from '../clients/http.js'
+import { placeOf } from '../clients/tcp.js'
+import { get } from '../features/http/serving.js'
 import { fairNow } from '../harness/fair-time.js'
 import { until, within } from '../harness/processes.js'
 import { fixture, type Served, socketPath, withNewServer, withServer } from '../harness/served.js'
-
-/** The body of an answer, by a connection of its own. */
-async function ask(served: Served, listener = 0, path = ''): Promise<string> {
-  const { host, port } = served.server.addresses[listener] as SocketAddress & { kind: 'tcp' }
-  const request = get({ host, port, path: `/${path}`, agent: false })
-  const [response] = (await within(once(request, 'response'), 'an answer')) as [IncomingMessage]
-  return text(response)
-}
 
 const app = (name: string) => fixture(`listening/${name}`)
 
@@ -32,7 +24,7 @@ withServer(
   },
   async (t, served) => {
     for (const [i, name] of ['express', 'fastify', 'koa'].entries()) {
-      t.equal(await ask(served, i), name)
+      t.equal(await bodyOf(placeOf(served, i)), name)
     }
 
     const session = connect(`http://${served.server.status().listeners[3]?.address}`)
@@ -45,7 +37,7 @@ withServer(
       'it sees its server as ever',
     )
 
-    const head = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: chat\r\n\r\n'
+    const head = get('/', 'Connection: Upgrade\r\nUpgrade: chat\r\n')
     const chats = [served.client({ send: head }, 5), served.client({ send: head }, 5)]
     for (const chat of chats) t.match(await chat.answered, /welcome$/)
     await served.until(() => served.counters.detached === 2, 'both to give back their slots')
@@ -63,12 +55,12 @@ withServer(
   'a program that would fork a cluster, and exits as soon as it is told to',
   { app: app('forks.cjs'), appArgs: ['a', 'b'], env: { PORT: '8000' }, kids: 1 },
   async (t, served) => {
-    t.match(await ask(served), /^true 0 a,b$/, 'it is the main module of one that was forked')
-    const slow = ask(served, 0, '700')
+    t.match(await bodyOf(served), /^true 0 a,b$/, 'it is the main module of one that was forked')
+    const slow = bodyOf(served, '/700')
     await served.until(() => served.counters.held > 0, 'a request to be in hand')
     await served.server.reload()
     t.match(await slow, /^true 0 a,b$/, 'what it has in hand is finished first')
-    t.match(await ask(served), /^true 0 a,b$/)
+    t.match(await bodyOf(served), /^true 0 a,b$/)
     t.equal(served.counters.lost, 0)
   },
 )
@@ -78,7 +70,7 @@ withServer(
   { app: app('again.js'), kids: 1, logs: [/^the program also listens on port 0/] },
   async (t, served) => {
     for (let times = 1; times < 4; times++) {
-      t.equal(await ask(served, 0, 'again'), `listened ${times} times`)
+      t.equal(await bodyOf(served, '/again'), `listened ${times} times`)
     }
     t.equal(served.counters.spawns, 1, 'by the same kid')
   },
@@ -121,7 +113,7 @@ withServer(
 
 /** Two clients that stay: one of a plain server, and one with an event stream. */
 async function stayingClients(served: Served) {
-  const clients = [served.client(), served.client({ send: 'GET / HTTP/1.1\r\nHost: a\r\n\r\n' }, 1)]
+  const clients = [served.client(), served.client({ send: get() }, 1)]
   for (const client of clients) await client.heard(/welcome/)
   return clients
 }
@@ -134,10 +126,10 @@ withServer(
   async (t, served) => {
     const clients = await stayingClients(served)
     const plain = served.client({ send: 'slow 6000' })
-    const http = served.client({ send: 'GET /6000 HTTP/1.0\r\n\r\n' }, 1)
+    const http = bodyOf(placeOf(served, 1), '/6000')
     await served.until(() => served.counters.held === 4)
     await served.server.reload()
-    for (const client of [plain, http]) t.match((await client.outcome).text, /answer\n$/)
+    for (const text of [(await plain.outcome).text, await http]) t.match(text, /answer\n$/)
     for (const client of clients) t.match((await client.outcome).text, /goodbye\n/)
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
   },
@@ -158,6 +150,25 @@ withServer(
   },
 )
 
+withServer(
+  'silent clients, as those of a message broker, give back their slots, and are served when they speak again',
+  // The program exits without waiting for its last client.
+  { ...staying, slots: 2, mayLog: [/^kid 1 died: 1 connection lost/] },
+  async (t, served) => {
+    const silent = [served.client(), served.client()]
+    for (const client of silent) await client.heard(/welcome/)
+    const others = [served.client({ send: 'slow 2000' }), served.client({ send: 'slow 2000' })]
+    await served.until(() => served.counters.accepted === 4, 'the others to have their slots')
+    // Both slots are taken now, so what it says must wait.
+    silent[0]?.say('slow 1')
+    for (const other of others) t.match((await other.outcome).text, /answer\n$/)
+    t.match((await silent[0]?.outcome)?.text, /answer\n$/)
+    const stopped = served.server.stop()
+    t.match((await silent[1]?.outcome)?.text, /goodbye\n/, 'the program ends the other one')
+    await stopped
+  },
+)
+
 withNewServer(
   'a program of pm2 is up when it says so, and hears SIGINT at its end',
   (t) => ({
@@ -172,7 +183,7 @@ withNewServer(
     t.match(served.server.status().kids, [{ state: 'pending' }], 'it is not up yet')
     rmSync(go)
     await within(started, 'the server to be up')
-    t.equal(await ask(served), 'ready')
+    t.equal(await bodyOf(served), 'ready')
     await within(served.server.stop(), 'the server to stop')
     const said = served.log.filter(({ stream }) => stream === 'stdout').map(({ msg }) => msg)
     t.strictSame(said, ['listens', 'told, true', 'ends'])
@@ -215,12 +226,12 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    const others = Array.from({ length: 20 }, () => ask(served, 0, 'wait'))
+    const others = Array.from({ length: 20 }, () => bodyOf(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
-    const guilty = served.client({ send: 'GET / HTTP/1.1\r\nHost: a\r\n\r\n' })
+    const guilty = ask(served)
     t.strictSame(await Promise.all(others), Array(20).fill('done'))
     await served.event('gone')
     t.equal(served.counters.lost, 1)
-    await guilty.drop()
+    t.equal((await guilty).status, 0)
   },
 )

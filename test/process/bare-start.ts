@@ -1,13 +1,10 @@
 /** Starts the command with one kid and exactly what a test gives it, to see what of that the kid has. */
 
-import { spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { isAlive, offspring, signal, until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
-
-const program = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 
 /** What is nobody's business but the kids'. */
 export const theirs = { PATH: '/usr/bin:/bin', LANG: 'C', DATABASE: 'a=b' }
@@ -26,24 +23,19 @@ interface Start {
 export async function start(
   t: Test,
   args: readonly string[],
-  { env, strays, redirections = '', before = ':' }: Start,
+  { env, strays = [], redirections = '', before = ':' }: Start,
 ) {
-  const stdio = ['ignore', 'ignore', 'ignore'] as ('ignore' | number)[]
   const nothing = openSync('/dev/null', 'r')
-  for (const stray of strays ?? []) stdio[stray] = nothing
-  // What is passed over is closed in the new process.
-  for (let fd = 0; fd < stdio.length; fd++) stdio[fd] ??= 'ignore'
+  const inherits = Object.fromEntries(strays.map((stray) => [stray, nothing]))
   const listen = ['--listen', `name=unix:${socketPath(t)}`, '--kids', '1']
   const assignments = Object.entries(env).map(([name, value]) => `${name}=${value}`)
-  const command = [process.execPath, program, ...args, ...listen]
-  const parent = spawn(
-    'sh',
-    ['-c', `${before}; exec env -i "$@" ${redirections}`, 'sh', ...assignments, ...command],
-    { stdio },
-  )
+  const shell = ['-c', `${before}; exec env -i "$@" ${redirections}`, 'sh', ...assignments]
+  const flags = [...shell, process.execPath]
+  const parent = new Run(t, [...args, ...listen], { node: 'sh', flags, inherits })
   closeSync(nothing)
-  const pid = parent.pid as number
-  t.teardown(() => parent.kill('SIGKILL'))
+  const { pid } = parent
+  // It has lost the variable by which a run finds what is left.
+  t.teardown(() => parent.signal('SIGKILL'))
   // The launcher sets it last before it turns into the kid.
   const launched = (kid: number) => {
     try {

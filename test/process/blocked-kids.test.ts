@@ -1,10 +1,8 @@
 /** Kids that block, hang or are stopped: who finishes, who is killed, and who is served elsewhere meanwhile. */
 
+import { bodyOf, Connection } from '../clients/http.js'
 import { pass } from '../harness/processes.js'
 import { fixture, type Served, withServer } from '../harness/served.js'
-
-const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`
-const last = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`
 
 const program = { app: fixture('listening/computes.js'), kids: 2, readyTimeout: 24_000 } as const
 
@@ -12,8 +10,6 @@ const program = { app: fixture('listening/computes.js'), kids: 2, readyTimeout: 
 function kid(served: Served, pid: number) {
   return served.server.status().kids.find((each) => each.pid === pid)
 }
-
-const pidIn = (text: string) => Number(/by (\d+)$/.exec(text)?.[1])
 
 withServer(
   'an Express app that loops for ever is killed after hangTimeout, and its client is served elsewhere',
@@ -26,17 +22,16 @@ withServer(
     ],
   },
   async (t, served) => {
-    const kept = served.client({ send: get('/loop') })
-    await kept.heard(/looped by \d+$/)
-    const pid = pidIn(await kept.answered)
-    kept.say(get('/'))
+    const kept = new Connection(served)
+    const pid = Number(/^looped by (\d+)$/.exec((await kept.ask('/loop')).text)?.[1])
+    const lost = kept.ask('/')
     await served.until(() => kid(served, pid)?.state === 'late')
     const blockedSince = kid(served, pid)?.blockedSince ?? 0
     t.ok(Math.abs(Date.now() - blockedSince) < 25_000, 'the status says since when it is blocked')
-    t.match((await served.ask({ send: last('/') })).text, /from \d+$/, 'others are served')
+    t.match(await bodyOf(served), /from \d+$/, 'others are served')
     t.match(await served.event('kill'), { reason: 'hangs' })
-    t.not((await kept.outcome).result, 'timeout')
-    const { text } = await served.ask({ send: last('/') })
+    t.match((await lost).failed, /^(closed|reset)$/)
+    const text = await bodyOf(served)
     t.match(text, /from \d+$/)
     t.notMatch(text, `from ${pid}`)
   },
@@ -46,14 +41,14 @@ withServer(
   'an Express app that computes for some seconds loses nobody',
   program,
   async (t, served) => {
-    const heavy = [1, 2, 3].map(() => served.client({ send: last('/compute') }))
-    const others: Promise<{ text: string }>[] = []
+    const heavy = [1, 2, 3].map(() => bodyOf(served, '/compute'))
+    const others: Promise<string>[] = []
     for (let second = 0; second < 4; second++) {
       await pass(500)
-      others.push(served.ask({ send: last('/') }))
+      others.push(bodyOf(served))
     }
-    for (const { outcome } of heavy) t.match((await outcome).text, /computed by \d+$/)
-    for (const other of others) t.match((await other).text, /from \d+$/)
+    for (const each of heavy) t.match(await each, /computed by \d+$/)
+    for (const other of others) t.match(await other, /from \d+$/)
     await served.counts(t, { kills: {}, deaths: 0, lost: 0 })
     await served.until(() => served.server.status().states.idle === 2)
   },
@@ -63,14 +58,14 @@ withServer(
   'a kid with one slot that computes for a kept connection is not killed for its order',
   { ...program, kids: 1, slots: 1 },
   async (t, served) => {
-    const kept = served.client({ send: get('/') })
-    await kept.answered
+    const kept = new Connection(served)
+    await kept.ask('/')
     await served.until(() => served.server.status().kids[0]?.parked === 1)
-    kept.say(last('/compute'))
+    const heavy = kept.ask({ path: '/compute', headers: { Connection: 'close' } })
     await pass(100)
-    const other = served.ask({ send: last('/') })
-    t.match((await kept.outcome).text, /computed by \d+$/)
-    t.match((await other).text, /from \d+$/)
+    const other = bodyOf(served)
+    t.match((await heavy).text, /computed by \d+$/)
+    t.match(await other, /from \d+$/)
     await served.counts(t, { kills: {}, deaths: 0, lost: 0 })
   },
 )

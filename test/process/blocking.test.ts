@@ -1,5 +1,6 @@
 /** Blocking handlers: what they can do, and clients and handlers that misbehave; the kid serves on. */
 
+import { portOf } from '../clients/tcp.js'
 import { handler, withServer } from '../harness/served.js'
 
 const blocking = { ...handler('blocks-as-told'), blocking: 'on', kids: 1 } as const
@@ -12,12 +13,11 @@ withServer('a blocking handler reads, thinks and writes', blocking, async (t, se
   await client.connected
   const { localPort, localAddress } = client.socket
   const { text } = await client.outcome
-  const { port } = served.server.address as { port: number }
   t.strictSame(JSON.parse(text), {
     remoteAddress: localAddress,
     remotePort: localPort,
     localAddress: '127.0.0.1',
-    localPort: port,
+    localPort: portOf(served),
   })
   t.equal((await served.ask({ send: 'resets\n' })).result, 'reset')
   const several = await Promise.all([1, 2, 3].map(() => served.ask({ send: 'later\n' })))

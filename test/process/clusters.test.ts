@@ -1,11 +1,7 @@
 /** The cluster that programs see: their kids talk to each other and to a primary, and some programs fork. */
 
-import { once } from 'node:events'
-import type { IncomingMessage } from 'node:http'
-import { get } from 'node:http'
-import { text } from 'node:stream/consumers'
-import type { SocketAddress } from 'preforkd'
-import { until, within } from '../harness/processes.js'
+import { bodyOf, jsonOf } from '../clients/http.js'
+import { until } from '../harness/processes.js'
 import { fixture, type Served, withServer } from '../harness/served.js'
 
 interface Told {
@@ -17,12 +13,7 @@ interface Told {
   readonly index?: string
 }
 
-async function ask({ server }: Served, path = ''): Promise<Told> {
-  const { host, port } = server.address as SocketAddress & { kind: 'tcp' }
-  const request = get({ host, port, path: `/${path}`, agent: false })
-  const [response] = (await within(once(request, 'response'), 'an answer')) as [IncomingMessage]
-  return JSON.parse(await text(response))
-}
+const ask = (served: Served, path = '') => jsonOf<Told>(served, `/${path}`)
 
 /** What each kid says that serves, by its number in the cluster. */
 async function askAll(served: Served, kids: number): Promise<Told[]> {
@@ -115,8 +106,7 @@ withServer(
     t.match(second, { id: 3, NAME: 'b', index: '1' })
     await served.logged(/^listening 3 127\.0\.0\.1$/)
     const figures = await served.logged(/^figures \d+$/)
-    const response = await fetch(`http://127.0.0.1:${figures.msg.split(' ')[1]}`)
-    t.equal(await response.text(), 'of the primary')
+    t.equal(await bodyOf(Number(figures.msg.split(' ')[1])), 'of the primary')
 
     const { id } = await ask(served, 'hello')
     const both = await askUntil(served, 2, ({ heard }) => heard.length > 0)

@@ -1,13 +1,15 @@
 /** Connections that end by a time limit are counted as cut, whatever is spoken on them; and keep-alive probes of the kernel. */
 
 import { spawnSync } from 'node:child_process'
+import { ask, Connection } from '../clients/http.js'
 import type { ClientOptions } from '../clients/tcp.js'
+import { portOf } from '../clients/tcp.js'
 import { get, post } from '../features/http/serving.js'
-import { until } from '../harness/processes.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { handler, type ServerOptions, withServer } from '../harness/served.js'
 import { findPeer, without } from './peers.js'
+import { httpApp, isIdle } from './usual.js'
 
-const web = { handler: fixture('apps/says-what-it-serves.js'), protocol: 'http' } as const
+const web = httpApp('says-what-it-serves')
 const scgi = { ...handler('speaks-scgi'), protocol: 'scgi' } as const
 
 /** A client that exceeds a limit of 300 ms; then another is served. */
@@ -22,10 +24,6 @@ function cuts(title: string, options: ServerOptions, client: ClientOptions, answ
     await served.until(() => isIdle(served), 'its slot to be free')
     await served.counts(t, { accepted: 1, done: 0, cut: 1, skipped: 0, held: 0, lost: 0 })
   })
-}
-
-function isIdle({ server }: Served): boolean {
-  return server.status().kids.every(({ state, held }) => state === 'idle' && held === 0)
 }
 
 const limit = 300
@@ -45,7 +43,7 @@ cuts(
 )
 cuts(
   'a client of HTTP that does not finish its request',
-  { handler: fixture('apps/sums-bodies.js'), protocol: 'http', requestTimeout: limit },
+  { ...httpApp('sums-bodies'), requestTimeout: limit },
   { send: post(10, 'half') },
   /^HTTP\/1\.1 408 /,
 )
@@ -65,21 +63,15 @@ cuts(
 
 withServer(
   'an app that takes longer than connectionTimeout: its client gets 503, and what it says later goes nowhere',
-  {
-    handler: fixture('apps/takes-its-time.js'),
-    protocol: 'http',
-    kids: 1,
-    slots: 2,
-    connectionTimeout: limit,
-  },
+  { ...httpApp('takes-its-time'), slots: 2, connectionTimeout: limit },
   async (t, served) => {
-    const { text } = await served.ask({ send: get('/slow/500') })
-    t.match(text, /^HTTP\/1\.1 503 Service Unavailable\r\nConnection: close\r\n/)
+    t.match(await new Connection(served).ask('/slow/500'), {
+      status: 503,
+      headers: { connection: 'close' },
+    })
     await served.until(() => served.counters.cut === 1, 'it to be counted')
-    const line = () => served.log.some(({ msg }) => msg === 'limits have ended 1 connection')
-    await until(line, 'the line in the log')
-    const next = await served.ask({ send: get('/', 'Connection: close\r\n') })
-    t.match(next.text, /^HTTP\/1\.1 200 /)
+    await served.logged(/^limits have ended 1 connection$/)
+    t.match(await ask(served), { status: 200 })
     await served.counts(t, { kills: {}, lost: 0, deaths: 0 })
   },
 )
@@ -89,9 +81,8 @@ withServer(
   { ...handler('holds'), kids: 1, tcpKeepAlive: '40s' },
   async (t, served) => {
     await served.client().answered
-    const { port } = served.server.address as { port: number }
     await t.test('as ss shows', { skip: without('ss') }, async (t) => {
-      const args = ['-tnoH', 'src', `:${port}`]
+      const args = ['-tnoH', 'src', `:${portOf(served)}`]
       const { stdout } = spawnSync(findPeer('ss') as string, args, { encoding: 'utf8' })
       t.match(stdout, /^ESTAB.*timer:\(keepalive,(39|40)/)
     })

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
-import { Client, type Outcome } from '../clients/tcp.js'
+import { Client, type Outcome, placeOf } from '../clients/tcp.js'
 import { isAlive, offspring, pass, until, within } from '../harness/processes.js'
 import { Run, type RunOptions } from '../harness/run.js'
 
@@ -46,7 +46,7 @@ export class Signalled {
   constructor(t: Test, args: readonly string[], socket?: string, how?: RunOptions) {
     const listen = socket === undefined ? '127.0.0.1:0' : `unix:${socket}`
     this.run = new Run(t, ['--listen', listen, ...args], how)
-    this.clients = new Clients(() => this.address(socket))
+    this.clients = new Clients(() => placeOf(socket ?? this.run))
     // A test that fails does not get as far as to end them.
     t.teardown(() => this.clients.stop())
     void this.run.ended.then(() => {
@@ -54,9 +54,16 @@ export class Signalled {
     })
   }
 
+  /** One that is up. */
+  static async ready(...args: ConstructorParameters<typeof Signalled>): Promise<Signalled> {
+    const server = new Signalled(...args)
+    await server.said(/^ready: /)
+    return server
+  }
+
   /** Lines of the log that match. */
   lines(pattern: RegExp): string[] {
-    return this.run.log.map(({ msg }) => msg).filter((msg) => pattern.test(msg))
+    return this.run.lines(pattern)
   }
 
   /** Settles once so many lines of the log match, of whatever parent. */
@@ -109,12 +116,6 @@ export class Signalled {
     if (isAlive(this.parent)) this.signal('SIGTERM')
     t.equal(await this.run.end(t), 0, 'exit code')
     t.same(files.filter(existsSync), [], 'no file is left')
-  }
-
-  private address(socket: string | undefined): SocketAddress {
-    if (socket !== undefined) return { kind: 'unix', name: '', path: socket } as SocketAddress
-    const [, port = ''] = /:(\d+), pid/.exec(this.lines(/^ready: /)[0] ?? '') ?? []
-    return { kind: 'tcp', name: '', host: '127.0.0.1', port: Number(port) }
   }
 }
 

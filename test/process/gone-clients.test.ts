@@ -1,23 +1,16 @@
 /** What a client that has gone is to a kid: handlers are told, nobody begins to serve it, and it is counted by itself. */
 
 import { once } from 'node:events'
+import { bodyOf } from '../clients/http.js'
 import type { Client } from '../clients/tcp.js'
 import { get } from '../features/http/serving.js'
 import { pass, within } from '../harness/processes.js'
-import { fixture, handler, type Served, withServer } from '../harness/served.js'
-
-/** The options of a server for an app under test/fixtures/apps. */
-function app(name: string) {
-  return { handler: fixture(`apps/${name}.js`), protocol: 'http' } as const
-}
+import { handler, type Served, withServer } from '../harness/served.js'
+import { httpApp, isIdle } from './usual.js'
 
 function reset(client: Client): Promise<unknown> {
   client.socket.resetAndDestroy()
   return client.outcome
-}
-
-function isIdle({ server }: Served): boolean {
-  return server.status().kids.every(({ state, held }) => state === 'idle' && held === 0)
 }
 
 for (const reads of ['no', 'yes']) {
@@ -40,33 +33,21 @@ for (const reads of ['no', 'yes']) {
   )
 }
 
-withServer(
-  'kid.gone tells a handler that has returned and works on',
-  { ...handler('works-in-the-background'), kids: 1 },
-  async (t, served) => {
-    const client = served.client()
+const drop = (client: Client) => client.drop()
+const app = httpApp('stops-for-nobody')
+for (const [whom, options, words, goes] of [
+  ['a handler that has returned and works on', handler('works-in-the-background'), {}, reset],
+  ['an app whose client resets while it is at work', app, { send: get() }, reset],
+  ['an app whose client ends while it is at work', app, { send: get() }, drop],
+] as const) {
+  withServer(`kid.gone tells ${whom}`, { ...options, kids: 1 }, async (t, served) => {
+    const client = served.client(words)
     await client.heard(/at work/)
-    await reset(client)
-    await within(served.logged(/^stopped: client gone$/), 'the handler to stop')
+    await goes(client)
+    await served.logged(/^stopped: client gone$/)
     await served.until(() => served.counters.done === 1)
     t.ok(isIdle(served))
-  },
-)
-
-for (const goes of ['resets', 'ends']) {
-  withServer(
-    `kid.gone tells an app whose client ${goes} while it is at work`,
-    { ...app('stops-for-nobody'), kids: 1 },
-    async (t, served) => {
-      const client = served.client({ send: get() })
-      await client.heard(/at work/)
-      if (goes === 'resets') await reset(client)
-      else await client.drop()
-      await within(served.logged(/^stopped: client gone$/), 'the app to stop')
-      await served.until(() => served.counters.done === 1)
-      t.ok(isIdle(served))
-    },
-  )
+  })
 }
 
 /** A client that ends its side after such a silence, in milliseconds, has given up. */
@@ -86,7 +67,7 @@ const slowly = get('/slow', 'Content-Length: 1\r\n')
 
 withServer(
   'HTTP: who has reset or given up while it waited is skipped, who waits on is served',
-  { ...app('says-what-it-serves'), kids: 1, mayLog: [/^overload /] },
+  { ...httpApp('says-what-it-serves'), mayLog: [/^overload /] },
   async (t, served) => {
     const slow = served.client({ send: slowly })
     await served.logged(/^serves \/slow$/)
@@ -95,11 +76,11 @@ withServer(
     await reset(resets)
     const ends = served.ask({ send: get('/ended'), halfClose: true })
     const givesUp = await impatient(served, get('/given-up'))
-    const waits = served.ask({ send: get('/waits', 'Connection: close\r\n') })
+    const waits = bodyOf(served, '/waits')
     slow.say('y')
     await slow.heard(/slow$/)
     t.match((await ends).text, /quick$/)
-    t.match((await waits).text, /quick$/)
+    t.match(await waits, /quick$/)
     t.equal((await givesUp.outcome).text, '', 'it is closed')
     await served.until(() => served.counters.skipped === 2)
     t.equal(

@@ -1,6 +1,7 @@
 /** Many clients that say something and go, each in one of the ways in which clients do; for tests of what is left of them. */
 
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
+import { connectTo, placeOf } from '../clients/tcp.js'
 import { within } from '../harness/processes.js'
 import type { Served } from '../harness/served.js'
 
@@ -56,10 +57,8 @@ async function come(
   way: Way,
   { words, answer }: Invitation,
 ): Promise<{ socket: Socket; failure: string | undefined }> {
-  const { address } = served.server
-  if (address?.kind !== 'tcp') throw new Error('the server has no port')
   // Half open, so that none ends its side but as it is told here.
-  const socket = connect({ host: address.host, port: address.port, allowHalfOpen: true })
+  const socket = connectTo(placeOf(served), { allowHalfOpen: true })
   let text = ''
   let error: string | undefined
   const over = new Promise<void>((resolve) => socket.once('end', resolve).once('close', resolve))

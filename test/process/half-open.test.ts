@@ -1,12 +1,6 @@
 /** Clients that end their side and wait for an answer: who gets one, by the option and by what the handler module exports. */
 
-import {
-  fixture,
-  handler,
-  type ServerOptions,
-  withNewServer,
-  withServer,
-} from '../harness/served.js'
+import { handler, type ServerOptions, withServer } from '../harness/served.js'
 
 const heard = /^heard hello$/
 
@@ -44,17 +38,4 @@ hears(
   'a module that exports allowHalfOpen',
   { ...handler('answers-at-the-end-later'), allowHalfOpen: 'off' },
   true,
-)
-
-withNewServer(
-  'allowHalfOpen that is neither true nor false is refused at the start',
-  { ...handler('half-open-is-a-word'), kids: 1, mayLog: [/.*/] },
-  async (t, served) => {
-    const error = await served.server.start().catch((cause: Error) => cause)
-    const file = fixture('handlers/half-open-is-a-word.js')
-    t.match(error, {
-      name: 'KidError',
-      message: `handler ${file} exports allowHalfOpen, but it is neither true nor false: string`,
-    })
-  },
 )

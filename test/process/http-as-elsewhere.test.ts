@@ -1,13 +1,10 @@
 /** HTTP in real kids, where a server that listens by itself would do no other: what apps set, what clients offer, how requests come. */
 
+import { ask } from '../clients/http.js'
 import { get } from '../features/http/serving.js'
 import { pass } from '../harness/processes.js'
-import { fixture, withServer } from '../harness/served.js'
-
-/** The options of a server for an app under test/fixtures/apps. */
-function app(name: string) {
-  return { handler: fixture(`apps/${name}.js`), protocol: 'http' } as const
-}
+import { withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
 /** Whether Node.js reads the body of a request that offers another protocol. */
 const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26
@@ -16,16 +13,16 @@ const closes = 'Connection: close\r\n'
 
 withServer(
   'a function has no keepAliveTimeout of its own, and a proxy near by is to close the connection',
-  { ...app('whence'), kids: 1 },
-  async (_, served) => {
-    const client = served.client({ send: get() })
-    await client.heard(/Keep-Alive: timeout=650\r\n/)
+  httpApp('whence'),
+  async (t, served) => {
+    const { headers } = await ask(served, { path: '/', headers: { Connection: 'keep-alive' } })
+    t.equal(headers['keep-alive'], 'timeout=650')
   },
 )
 
 withServer(
   'an offer of HTTP/2 is ignored, with upgrade exported',
-  { ...app('repeats'), kids: 1 },
+  httpApp('repeats'),
   async (t, served) => {
     const offer =
       'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n'
@@ -74,7 +71,7 @@ withServer(
 
 withServer(
   'an upgrade that the module declines, by returning false, is answered as a plain request',
-  { ...app('repeats'), kids: 1 },
+  httpApp('repeats'),
   async (t, served) => {
     const offer = 'Connection: Upgrade\r\nUpgrade: chess\r\n'
     for (const path of ['/now', '/later']) {
@@ -93,7 +90,7 @@ withServer(
 
 withServer(
   'a listener for data on the socket of a request hears its body',
-  { ...app('repeats'), kids: 1 },
+  httpApp('repeats'),
   async (t, served) => {
     const client = served.client()
     client.say('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 8\r\n\r\n')

@@ -4,16 +4,14 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { ask, bodyOf, Connection } from '../clients/http.js'
+import { portOf } from '../clients/tcp.js'
 import { count, get } from '../features/http/serving.js'
 import { fairNow } from '../harness/fair-time.js'
 import { descriptorsOf, until, within } from '../harness/processes.js'
-import { fixture, type Served, withNewServer, withServer } from '../harness/served.js'
-import { accepting, peerDirectory, startPeer, without } from './peers.js'
-
-/** The options of a server for an app under test/fixtures/apps. */
-function app(name: string) {
-  return { handler: fixture(`apps/${name}.js`), protocol: 'http' } as const
-}
+import { fixture, type Served, withServer } from '../harness/served.js'
+import { accepting, nginxConfig, peerDirectory, startPeer, without } from './peers.js'
+import { httpApp } from './usual.js'
 
 /** Longer than any test may take; and where there are more clients than slots, the log may say so. */
 const forLong = { keepAliveTimeout: '10m', mayLog: [/^overload /] } as const
@@ -23,10 +21,19 @@ function hasListener(pid: number | undefined): boolean {
   return descriptorsOf(pid).some((open) => open.startsWith('3 -> '))
 }
 
-function urlOf({ server }: Served): string {
-  const { address } = server
-  if (address?.kind !== 'tcp') throw new Error('the server has no port')
-  return `http://127.0.0.1:${address.port}/`
+/** So many connections that have had an answer and are kept. */
+async function kept(served: Served, count: number): Promise<Connection[]> {
+  const connections = Array.from({ length: count }, () => new Connection(served))
+  await Promise.all(connections.map((connection) => connection.ask()))
+  await served.until(() => served.counters.accepted === count)
+  return connections
+}
+
+/** Asserts that the next request of a connection is answered, as its last. */
+async function asksLast(t: Test, connection: Connection): Promise<void> {
+  const last = { status: 200, headers: { connection: 'close' }, text: /./, failed: undefined }
+  t.match(await connection.ask(), last)
+  await within(connection.closed, 'the server to end the connection')
 }
 
 /** All that a program says, run to its end. */
@@ -42,31 +49,19 @@ async function nginx(t: Test, served: Served): Promise<string> {
   const directory = peerDirectory(t)
   const front = join(directory, 'front')
   const config = join(directory, 'nginx.conf')
-  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-  writeFileSync(
-    config,
-    `daemon off;
-    master_process off;
-    pid ${directory}/pid;
-    error_log stderr;
-    events {}
-    http {
-      access_log off;
-      ${temporary.map((name) => `${name}_temp_path ${directory}/${name};`).join('\n')}
-      upstream app { server ${new URL(urlOf(served)).host}; keepalive 4; }
-      server {
-        listen unix:${front};
-        location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; }
-      }
-    }`,
-  )
+  const http = `upstream app { server 127.0.0.1:${portOf(served)}; keepalive 4; }
+    server {
+      listen unix:${front};
+      location / { proxy_pass http://app; proxy_http_version 1.1; proxy_set_header Connection ""; }
+    }`
+  writeFileSync(config, nginxConfig(directory, http))
   const peer = startPeer(t, 'nginx', ['-p', directory, '-c', config, '-e', 'stderr'])
-  await accepting({ path: front }, peer)
+  await accepting(front, peer)
   return front
 }
 
-withServer('an Express app', { ...app('express'), ...forLong, kids: 2 }, async (t, served) => {
-  const url = urlOf(served)
+withServer('an Express app', { ...httpApp('express'), ...forLong, kids: 2 }, async (t, served) => {
+  const url = `http://127.0.0.1:${portOf(served)}/`
 
   await t.test('curl is kept alive', { skip: without('curl') }, async (t) => {
     const args = ['-s', '-S', '-m', '10', '-w', '|%{http_code} %{num_connects}|']
@@ -78,23 +73,10 @@ withServer('an Express app', { ...app('express'), ...forLong, kids: 2 }, async (
   })
 
   await t.test('ab, with keep-alive and without', { skip: without('ab') }, async (t) => {
+    const patient = ['-q', '-l', '-r', '-s', '10']
     for (const keepAlive of [[], ['-k']]) {
       // More clients than slots: keep-alive or not, every one of them gets on.
-      const said = await run(
-        t,
-        'ab',
-        '-q',
-        '-l',
-        '-r',
-        '-s',
-        '10',
-        ...keepAlive,
-        '-n',
-        '150',
-        '-c',
-        '6',
-        url,
-      )
+      const said = await run(t, 'ab', ...patient, ...keepAlive, '-n', '150', '-c', '6', url)
       t.match(said, /Complete requests: +150\n/)
       // It sends its next request without a look at the connection, which never ends unannounced.
       t.match(said, /Failed requests: +0\n/)
@@ -124,29 +106,8 @@ withServer('an Express app', { ...app('express'), ...forLong, kids: 2 }, async (
   t.equal(served.counters.deaths, 0)
 })
 
-withServer(
-  'who is merely kept alive takes no slot, and lives on when the server stops, for its grace',
-  { ...app('whence'), ...forLong, kids: 1, drainGrace: 500 },
-  async (t, served) => {
-    const idle = served.client({ send: get() })
-    await idle.heard(/127\.0\.0\.1$/)
-    const other = served.client({ send: get() })
-    await other.heard(/127\.0\.0\.1$/)
-    await served.until(() => served.server.status().kids[0]?.parked === 2)
-    t.match(served.server.status().kids, [{ state: 'idle', held: 0 }])
-    const pid = served.pid(1)
-    const stopped = served.server.stop()
-    await until(() => !hasListener(pid), 'the kid to close its listener')
-    other.say(get())
-    t.match((await other.outcome).text, /Connection: close\r\n.*127\.0\.0\.1$/s)
-    await within(stopped, 'the server to stop')
-    t.equal((await idle.outcome).result, 'ok', 'when the grace is over')
-    await served.counts(t, { accepted: 2, done: 2, lost: 0, deaths: 1 })
-  },
-)
-
 for (const [who, options] of [
-  ['an HTTP app', { ...app('whence'), ...forLong }],
+  ['an HTTP app', { ...httpApp('whence'), ...forLong }],
   ['a program that listens', { app: fixture('listening/closes.cjs'), env: { PORT: '8000' } }],
 ] as const) {
   for (const signals of [false, true]) {
@@ -156,46 +117,48 @@ for (const [who, options] of [
       // The successor of a kid with a signal of its own may still be starting, which a busy machine makes slow.
       { ...options, kids: 1, mayLog: [/^killed kid 2: stop timeout/] },
       async (t, served) => {
-        const clients = Array.from({ length: 3 }, () => served.client({ send: get() }))
-        for (const client of clients) await client.heard(/\r\n\r\n./)
+        const connections = await kept(served, 3)
         await served.until(() => served.server.status().kids[0]?.parked === 3)
+        t.match(served.server.status().kids, [{ state: 'idle', held: 0 }], 'they take no slot')
         const pid = served.pid(1) as number
         const stopped = served.server.stop()
         if (signals) process.kill(pid, 'SIGTERM')
         await until(() => !hasListener(pid), 'the kid to close its listener')
-        for (const client of clients) client.say(get())
-        for (const client of clients) {
-          t.match((await client.outcome).text, /Connection: close\r\n.*\r\n\r\n./s)
-        }
+        await Promise.all(connections.map((connection) => asksLast(t, connection)))
         await within(stopped, 'the server to stop')
         await served.counts(t, { accepted: 3, done: 3, lost: 0 })
       },
     )
   }
-  withServer(`a stop of ${who} waits 1 s for idle connections`, options, async (t, served) => {
-    const idle = Array.from({ length: 10 }, () => served.client({ send: get() }))
-    for (const client of idle) await client.heard(/\r\n\r\n./)
-    await served.until(() => served.counters.accepted === 10)
-    const begun = fairNow()
-    await served.server.stop()
-    const lasted = fairNow() - begun
-    // The shortest grace is 5 s.
-    t.ok(lasted < 4_000, `the stop lasted ${lasted.toFixed()} ms`)
-    for (const client of idle) t.equal((await client.outcome).result, 'ok')
-    await served.counts(t, { accepted: 10, done: 10, lost: 0, kills: {} })
-  })
+  withServer(
+    `a stop of ${who} waits 1 s for idle connections`,
+    { ...options, kids: undefined },
+    async (t, served) => {
+      const idle = await kept(served, 10)
+      const begun = fairNow()
+      await served.server.stop()
+      const lasted = fairNow() - begun
+      // The shortest grace is 5 s.
+      t.ok(lasted < 4_000, `the stop lasted ${lasted.toFixed()} ms`)
+      await within(Promise.all(idle.map(({ closed }) => closed)), 'their ends')
+      t.ok(
+        idle.every(({ socket }) => socket.errored === null),
+        'none was reset',
+      )
+      await served.counts(t, { accepted: 10, done: 10, lost: 0, kills: {} })
+    },
+  )
 }
 
 withServer(
   'a reload keeps idle connections until they have been told, and the new kids serve meanwhile',
-  { ...app('whence'), ...forLong, kids: 1 },
+  { ...httpApp('whence'), ...forLong },
   async (t, served) => {
-    const idle = served.client({ send: get() })
-    await idle.heard(/127\.0\.0\.1$/)
+    const idle = new Connection(served)
+    await idle.ask()
     await served.server.reload()
     t.equal(served.server.status().kids.length, 2, 'the old kid is still there')
-    idle.say(get())
-    t.match((await idle.outcome).text, /Connection: close\r\n.*127\.0\.0\.1$/s)
+    await asksLast(t, idle)
     await served.event('gone', ({ kid }) => kid === 1)
     await served.counts(t, { lost: 0 })
   },
@@ -204,44 +167,36 @@ withServer(
 withServer(
   'a kid that dies loses its idle connections, which is told apart',
   {
-    ...app('whence'),
+    ...httpApp('whence'),
     ...forLong,
-    kids: 1,
     logs: [/^kid 1 died: 2 connections lost, 2 of them idle/, /^kid 1 ended by SIGKILL/],
   },
   async (t, served) => {
-    const clients = [served.client({ send: get() }), served.client({ send: get() })]
-    for (const client of clients) await client.heard(/127\.0\.0\.1$/)
+    const connections = await kept(served, 2)
     await served.until(() => served.server.status().kids[0]?.parked === 2)
     process.kill(served.pid(1) as number, 'SIGKILL')
     await served.event('lost')
     await served.counts(t, { accepted: 2, done: 0, lost: 2, lostIdle: 2 })
-    for (const client of clients) await client.outcome
+    for (const { closed } of connections) await within(closed, 'its end')
   },
 )
 
 withServer(
   'a client that never pauses lets others in',
-  { ...app('fastify'), ...forLong, kids: 1 },
+  { ...httpApp('fastify'), ...forLong },
   async (t, served) => {
     let asked = 0
     let stopped = false
     // One client after the other as long as connections are closed; each asks again as soon as it is answered.
     const greedy = (async () => {
       while (!stopped && asked < 100_000) {
-        const client = served.client({ send: get() })
-        client.socket.on('data', () => {
-          asked++
-          if (!stopped) client.say(get())
-        })
-        await client.outcome
+        const connection = new Connection(served)
+        while (!stopped && connection.isKept && (await connection.ask()).status === 200) asked++
+        await connection.leave()
       }
     })()
     await served.event('order')
-    for (let i = 0; i < 5; i++) {
-      const { text } = await served.ask({ send: get('/', 'Connection: close\r\n') })
-      t.match(text, /fastify of kid 1$/)
-    }
+    for (let i = 0; i < 5; i++) t.equal(await bodyOf(served), 'fastify of kid 1')
     stopped = true
     await served.server.stop()
     await within(greedy, 'the last greedy client to end')
@@ -251,13 +206,13 @@ withServer(
 
 withServer(
   'an upgraded connection that is detached frees its slot, and is told to end',
-  { ...app('detaches'), kids: 1 },
+  httpApp('detaches'),
   async (t, served) => {
     const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n'
     const send = get('/chat', `Connection: Upgrade\r\nUpgrade: websocket\r\n${key}`)
     const client = served.client({ send })
     await client.heard(/^HTTP\/1\.1 101 .*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/s)
-    t.match((await served.ask({ send: get('/', 'Connection: close\r\n') })).text, /plain$/)
+    t.match(await bodyOf(served), /plain$/)
     client.say('still here')
     await client.heard(/still here$/)
     t.match(await served.server.detached(), [{ kid: 1, status: 'websocket /chat' }])
@@ -268,13 +223,7 @@ withServer(
 
 withServer(
   'behind a proxy that says whose connection it is',
-  {
-    ...app('whence'),
-    kids: 1,
-    proxyProtocol: 'required',
-    headersTimeout: 200,
-    firstByteTimeout: 200,
-  },
+  { ...httpApp('whence'), proxyProtocol: 'required', headersTimeout: 200, firstByteTimeout: 200 },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n'
     const { text } = await served.ask({
@@ -286,23 +235,13 @@ withServer(
   },
 )
 
-withNewServer(
-  'an app that listens by itself is refused at the start',
-  { ...app('listens'), kids: 1, mayLog: [/.*/] },
-  async (t, served) => {
-    const error = await served.server.start().catch((cause: Error) => cause)
-    const where = `the default export of handler ${fixture('apps/listens.js')}`
-    t.match(error, { name: 'KidError', message: `${where} has called listen(): leave that to ` })
-  },
-)
-
 const follows = Number(process.versions.node.split('.')[0]) >= 24
 
 withServer(
   'the log names the request whose error has ended the kid, not its neighbours',
   {
-    ...app('does-as-told'),
-    ...{ kids: 1, slots: 30 },
+    ...httpApp('does-as-told'),
+    slots: 30,
     logs: [
       follows
         ? /^kid 1 ended with exit code 1, at: GET \/throw, on whose connection an error arose, and \d+ more$/
@@ -313,14 +252,12 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    const waiting = Array.from({ length: 20 }, () => served.client({ send: get('/wait') }))
+    const waiting = Array.from({ length: 20 }, () => ask(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
     // The second request of a connection.
-    const client = served.client({ send: get('/') })
-    await client.answered
-    client.say(get('/throw'))
-    await served.event('gone')
+    const connection = new Connection(served)
+    await connection.ask('/')
+    await Promise.all([connection.ask('/throw'), served.event('gone'), ...waiting])
     t.equal(served.counters.lost, 21)
-    for (const each of waiting) await each.drop()
   },
 )

@@ -4,9 +4,10 @@ import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { within } from '../harness/processes.js'
-import { fixture, withServer } from '../harness/served.js'
+import { withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
-const options = { handler: fixture('apps/counts-requests.js'), protocol: 'http', kids: 1 } as const
+const options = httpApp('counts-requests')
 
 /** The body of an answer, or its status if that is not 200. */
 async function ask(session: ClientHttp2Session, path: string, method = 'GET'): Promise<string> {

@@ -4,9 +4,10 @@ import { spawnSync } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { isAlive, signal, until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
+import { Run, serve } from '../harness/run.js'
 import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
-import { noOtherUser } from './another-user.js'
+import { noOtherUser, userNobody } from './another-user.js'
+import { withServerUnless } from './usual.js'
 
 /** What the fixture `tells-what-it-has` tells. */
 interface Has {
@@ -19,14 +20,9 @@ interface Has {
 }
 
 const notHere = process.platform !== 'linux' && 'needs /proc'
-const nobody = idOf('-u', 'nobody')
-const nobodysGroup = idOf('-g', 'nobody')
+const { uid: nobody, gid: nobodysGroup } = userNobody()
 
 const whyNot = notHere || noOtherUser
-
-function idOf(what: '-u' | '-g', name: string): number {
-  return Number(spawnSync('id', [what, name], { encoding: 'utf8' }).stdout)
-}
 
 function asRoot(
   title: string,
@@ -34,8 +30,7 @@ function asRoot(
   body: (t: Test, served: Served) => Promise<void>,
   skip: string | false = whyNot,
 ): void {
-  if (skip === false) withServer(title, { startKids: 1, ...options }, body)
-  else void test(title, { skip }, () => {})
+  withServerUnless(skip, title, { startKids: 1, ...options }, body)
 }
 
 /** A line of /proc/PID/status in words. */
@@ -44,12 +39,18 @@ function wordsOf(status: string, name: string): string[] {
   return line.trim().split(/\s+/).filter(Boolean)
 }
 
-function isDropped(t: Test, status: string, uid: number, gid: number, groups: number[]): void {
-  t.strictSame(wordsOf(status, 'Uid'), Array(4).fill(`${uid}`), 'real, effective, saved, fs user')
-  t.strictSame(wordsOf(status, 'Gid'), Array(4).fill(`${gid}`), 'real, effective, saved, fs group')
-  // The kernel sorts them.
-  const sorted = [...new Set(groups)].sort((a, b) => a - b).map(String)
-  t.strictSame(wordsOf(status, 'Groups'), sorted, 'the groups, and no others')
+function isDropped(t: Test, status: string): void {
+  t.strictSame(
+    wordsOf(status, 'Uid'),
+    Array(4).fill(`${nobody}`),
+    'real, effective, saved, fs user',
+  )
+  t.strictSame(
+    wordsOf(status, 'Gid'),
+    Array(4).fill(`${nobodysGroup}`),
+    'real, effective, saved, fs group',
+  )
+  t.strictSame(wordsOf(status, 'Groups'), [`${nobodysGroup}`], 'the groups, and no others')
   for (const name of ['CapEff', 'CapPrm', 'CapInh', 'CapAmb']) {
     t.match(wordsOf(status, name), [/^0+$/], `no capability in ${name}`)
   }
@@ -68,8 +69,8 @@ asRoot(
   { ...tells, user: 'nobody' },
   async (t, served) => {
     const { status, tries, program } = await ask(served)
-    isDropped(t, status, nobody, nobodysGroup, [nobodysGroup])
-    isDropped(t, program.status, nobody, nobodysGroup, [nobodysGroup])
+    isDropped(t, status)
+    isDropped(t, program.status)
     const refused = 'EPERM'
     t.strictSame(tries, { setuid: refused, seteuid: refused, setgid: refused, setgroups: refused })
   },
@@ -152,9 +153,7 @@ test('a kid that is stuck ends with its parent after it has dropped privileges',
   skip: whyNot,
 }, async (t) => {
   const kid = `sh ${fixture('kids/loops-forever.sh')}`
-  const args = ['--kid', kid, '--listen', '127.0.0.1:0', '--kids', '2', '--user', 'nobody']
-  const run = new Run(t, args)
-  await run.ready()
+  const run = await serve(t, ['--kid', kid, '--kids', '2', '--user', 'nobody'])
   const { kids } = run
   t.equal(kids.length, 2)
   await signal(run.pid, 'SIGKILL')
@@ -162,37 +161,22 @@ test('a kid that is stuck ends with its parent after it has dropped privileges',
   t.equal(await run.end(t), 'SIGKILL')
 })
 
+const saysItsPid = ['--handler', fixture('handlers/says-its-pid.js')]
+
 test('the same holds for the parent if it runs as that user', { skip: whyNot }, async (t) => {
-  const args = [
-    '--handler',
-    fixture('handlers/says-its-pid.js'),
-    '--listen',
-    '127.0.0.1:0',
-    '--kids',
-    '1',
-  ]
-  const run = new Run(t, [...args, '--user', 'nobody'], { uid: nobody })
-  await run.ready()
+  const run = await serve(t, [...saysItsPid, '--user', 'nobody'], { uid: nobody })
   for (const pid of [run.pid, ...run.kids]) t.equal(statSync(`/proc/${pid}/environ`).uid, 0)
-  run.signal('SIGTERM')
-  t.equal(await run.end(t), 0)
+  await run.stop(t)
 })
 
 test('a user that kids cannot run as is refused in one sentence', { skip: whyNot }, async (t) => {
-  const args = [
-    '--handler',
-    fixture('handlers/says-its-pid.js'),
-    '--listen',
-    '127.0.0.1:0',
-    '--user',
-  ]
   for (const [user, uid, sentence] of [
     ['root', 0, /user must not be root/],
     ['no-such-user', 0, /user "no-such-user" is not known to this system/],
     ['12345', 0, /user 12345 has no group of its own/],
     ['12345', nobody, /only root can start kids as somebody else/],
   ] as const) {
-    const run = new Run(t, [...args, user], { uid })
+    const run = new Run(t, [...saysItsPid, '--listen', '127.0.0.1:0', '--user', user], { uid })
     t.not(await run.end(t), 0)
     t.match(run.stderr, sentence)
   }

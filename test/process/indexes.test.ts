@@ -1,13 +1,8 @@
 /** The index of a kid, as handlers, other kids and the scoreboard have it; run with the other tests. */
 
-import { readFileSync } from 'node:fs'
 import type { PreforkerOptions } from 'preforkd'
 import { fixture, foreign, handler, withServer } from '../harness/served.js'
-
-function variableOf(pid: number): string | undefined {
-  const entries = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0')
-  return entries.find((entry) => entry.startsWith('PREFORKD_INDEX='))?.split('=')[1]
-}
+import { environmentOf } from './bare-start.js'
 
 withServer(
   'a handler knows its index, and programs that it starts do not',
@@ -27,7 +22,7 @@ for (const [what, options] of [
 ] as const satisfies readonly (readonly [string, PreforkerOptions])[]) {
   withServer(`${what} has its index in a variable`, { ...options, kids: 2 }, async (t, served) => {
     await served.event('idle', () => true, 2)
-    const of = (kid: number) => variableOf(served.pid(kid))
+    const of = (kid: number) => environmentOf(served.pid(kid)).PREFORKD_INDEX
     t.strictSame([of(1), of(2)], ['0', '1'])
   })
 }

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { descriptorsOf, descriptorsOfKid, lookAt, until } from '../harness/processes.js'
 import { fixture, handler, withServer } from '../harness/served.js'
-import { noOtherUser } from './another-user.js'
+import { noOtherUser, userNobody } from './another-user.js'
 import { end, environmentOf, ofProtocol, start, theirs } from './bare-start.js'
 
 /** What a parent may have in its environment that says nothing to its kids, or the wrong thing. */
@@ -51,10 +51,7 @@ void test('kids of another user get neither the preloads of root nor its home, b
   const given = { ...parents, ...handed, ...roots, ...theirs }
   const run = await start(t, [...serve, '--user', 'nobody'], { env: given })
   const { PREFORKD_KID_SETTINGS: _, ...env } = environmentOf(run.kid)
-  const passwd = readFileSync('/etc/passwd', 'utf8')
-  const [home, shell] = /^nobody:.*:(.*):(.*)$/m.exec(passwd)?.slice(1) ?? []
-  const users = { HOME: home, USER: 'nobody', LOGNAME: 'nobody', SHELL: shell }
-  t.strictSame(env, { ...theirs, ...users, ...ofProtocol(run.kid) })
+  t.strictSame(env, { ...theirs, ...userNobody().env, ...ofProtocol(run.kid) })
   await end(run)
 })
 

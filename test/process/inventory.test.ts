@@ -3,7 +3,9 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { test } from 'tap'
 import { descriptorsOf, descriptorsOfKid, until } from '../harness/processes.js'
+import { userNobody } from './another-user.js'
 import { end, environmentOf, ofProtocol, start, theirs } from './bare-start.js'
+import { sessionOf } from './kernel.js'
 
 const notHere =
   (process.platform !== 'linux' && 'needs /proc') || (process.geteuid?.() !== 0 && 'needs root')
@@ -24,21 +26,7 @@ const measures =
 const asParent =
   /^(Umask|Speculation\w+|Cpus_allowed\w*|Mems_allowed\w*|THP_enabled|untag_mask|x86_Thread_features\w*)$/
 
-/** The session, the process group and the terminal of a process, and its nice value (proc(5)). */
-function placeOf(pid: number) {
-  const stat = read(pid, 'stat')
-  const fields = stat
-    .slice(stat.lastIndexOf(')') + 2)
-    .split(' ')
-    .map(Number)
-  return { group: fields[2], session: fields[3], terminal: fields[4], nice: fields[16] }
-}
-
-const [, , uid, gid, , home, shell] =
-  readFileSync('/etc/passwd', 'utf8')
-    .split('\n')
-    .map((line) => line.split(':'))
-    .find(([name]) => name === 'nobody') ?? []
+const { uid, gid, env: users } = userNobody()
 
 const none = '0'.repeat(16)
 
@@ -56,15 +44,14 @@ void test('with user, a kid has what is on this list, and nothing else', {
   await t.test('descriptors and variables', async (t) => {
     t.match(descriptorsOf(kid), descriptorsOfKid)
     t.equal(descriptorsOf(kid).length, descriptorsOfKid.length)
-    const users = { HOME: home, USER: 'nobody', LOGNAME: 'nobody', SHELL: shell }
     // The shell that runs the command adds where it is.
     const { PWD: _, ...env } = environmentOf(kid)
     t.strictSame(env, { ...theirs, ...users, ...ofProtocol(kid) })
   })
 
   await t.test('a session of its own, and no terminal', async (t) => {
-    t.strictSame(placeOf(kid), { group: kid, session: kid, terminal: 0, nice: 3 })
-    t.equal(placeOf(parent).nice, 3)
+    t.strictSame(sessionOf(kid), { group: kid, session: kid, terminal: 0, nice: 3 })
+    t.equal(sessionOf(parent).nice, 3)
   })
 
   await t.test('rights, signals and filters', async (t) => {
@@ -72,7 +59,7 @@ void test('with user, a kid has what is on this list, and nothing else', {
     const expected: Record<string, string | undefined> = {
       Uid: Array(4).fill(uid).join('\t'),
       Gid: Array(4).fill(gid).join('\t'),
-      Groups: gid,
+      Groups: `${gid}`,
       TracerPid: '0',
       SigPnd: none,
       ShdPnd: none,

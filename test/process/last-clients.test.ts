@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
+import { portOf } from '../clients/tcp.js'
 import { within } from '../harness/processes.js'
 import { fixture, handler, withServer } from '../harness/served.js'
 
@@ -10,8 +11,7 @@ withServer(
   'a client that connects while the server stops is answered or refused',
   { ...handler('waits-for-words'), kids: 2, mayLog: [/^overload/] },
   async (t, served) => {
-    const { port } = served.server.addresses[0] as { port: number }
-    const visitors = spawn(process.execPath, [fixture('visitors.mjs'), `${port}`])
+    const visitors = spawn(process.execPath, [fixture('visitors.mjs'), `${portOf(served)}`])
     t.teardown(() => visitors.kill('SIGKILL'))
     const lines = createInterface(visitors.stdout)[Symbol.asyncIterator]()
     const exit = once(visitors, 'exit')

@@ -2,25 +2,19 @@
 
 import type { Client } from '../clients/tcp.js'
 import { pass } from '../harness/processes.js'
-import { handler, type Served, withServer } from '../harness/served.js'
+import { handler, withServer } from '../harness/served.js'
+import { holding } from './usual.js'
 
 const shed = /^shed \d+ connections, because every slot was taken$/
 const overload = [
   /^overload begins: connections wait and every slot is taken; the oldest connection/,
 ]
 
-/** Fills every slot with a connection that is held. */
-async function fill(served: Served, slots: number): Promise<Client[]> {
-  const clients = Array.from({ length: slots }, () => served.client())
-  await Promise.all(clients.map(({ answered }) => answered))
-  return clients
-}
-
 withServer(
   'in a graceful overload clients wait without costing the parent anything, and are served in order',
   { ...handler('holds'), kids: 2, logs: overload },
   async (t, served) => {
-    const busy = await fill(served, 2)
+    const busy = await holding(served, 2)
     const order: number[] = []
     const waiting: Client[] = []
     for (let i = 0; i < 20; i++) {
@@ -58,12 +52,20 @@ withServer(
 )
 
 withServer(
-  'in an abrupt overload clients are closed at once, and those that are served do not notice',
-  { ...handler('holds'), kids: 2, overload: 'abrupt', logs: [...overload, shed] },
+  'in an abrupt overload clients hear overloadReply, even if they have spoken first, and those that are served do not notice',
+  {
+    ...handler('holds'),
+    kids: 2,
+    overload: 'abrupt',
+    overloadReply: 'HTTP/1.1 503 Busy\r\n\r\n',
+    logs: [...overload, shed],
+  },
   async (t, served) => {
-    const busy = await fill(served, 2)
-    const shed = await Promise.all(Array.from({ length: 50 }, () => served.ask()))
-    t.ok(shed.every(({ result }) => ['closed', 'reset'].includes(result)))
+    const busy = await holding(served, 2)
+    const told = { result: 'ok', text: 'HTTP/1.1 503 Busy\r\n\r\n' }
+    t.match(await served.ask({ send: 'GET / HTTP/1.1\r\n\r\n' }), told)
+    const silent = await Promise.all(Array.from({ length: 49 }, () => served.ask()))
+    t.match(silent, Array(49).fill(told))
     for (const client of busy) {
       client.say('still here?')
       await client.heard(/still here\?/)
@@ -84,24 +86,6 @@ withServer(
 )
 
 withServer(
-  'clients that are shed are told what overloadReply says, even if they have spoken first',
-  {
-    ...handler('holds'),
-    kids: 1,
-    overload: 'abrupt',
-    overloadReply: 'HTTP/1.1 503 Busy\r\n\r\n',
-    logs: [...overload, shed],
-  },
-  async (t, served) => {
-    await fill(served, 1)
-    for (const send of [undefined, 'GET / HTTP/1.1\r\n\r\n']) {
-      const outcome = await served.ask(send === undefined ? {} : { send })
-      t.match(outcome, { result: 'ok', text: 'HTTP/1.1 503 Busy\r\n\r\n' })
-    }
-  },
-)
-
-withServer(
   'with shedAfter clients wait that long and are then turned away with overloadReply',
   {
     ...handler('holds'),
@@ -111,7 +95,7 @@ withServer(
     logs: [...overload, shed],
   },
   async (t, served) => {
-    const [busy] = await fill(served, 1)
+    const [busy] = await holding(served, 1)
     const outcomes = await Promise.all(Array.from({ length: 5 }, () => served.ask()))
     for (const { result, text, endedAfter } of outcomes) {
       t.match({ result, text }, { result: 'ok', text: 'come back later\n' })

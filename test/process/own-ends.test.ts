@@ -1,39 +1,31 @@
 /** What apps and modules do at their own end: it runs in each kid that drains, after its connections and before teardown. */
 
-import { get } from '../features/http/serving.js'
+import { bodyOf, Connection } from '../clients/http.js'
 import { within } from '../harness/processes.js'
-import {
-  fixture,
-  handler,
-  type Served,
-  type ServerOptions,
-  withNewServer,
-  withServer,
-} from '../harness/served.js'
-
-/** The options of a server for an app under test/fixtures/apps. */
-function app(name: string) {
-  return { handler: fixture(`apps/${name}`), protocol: 'http' } as const
-}
+import { handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
 /** What a kid has said on its standard output, in order. */
 function said({ log }: Served, kid: number): string[] {
   return log.filter((line) => line.kid === kid && line.stream === 'stdout').map(({ msg }) => msg)
 }
 
+/** An answer that ends its connection. */
+const last = { headers: { connection: 'close' }, failed: undefined }
+
 const ofFastify = ['onClose begins', 'onClose ends', 'SIGTERM', 'teardown']
 
 withServer(
   "Fastify's onClose runs in every kid when the server stops, after its connections, before teardown",
-  { ...app('fastify-closes.js'), kids: 2 },
+  { ...httpApp('fastify-closes'), kids: 2 },
   async (t, served) => {
-    const client = served.client({ send: get('/slow') })
+    const slow = bodyOf(served, '/slow')
     // On a busy machine another kid than the one that was ordered first may have it.
     const holder = () => served.server.status().kids.find(({ held }) => held === 1)?.number
     await served.until(() => holder() !== undefined)
     const kid = holder() as number
     await within(served.server.stop(), 'the server to stop')
-    t.match((await client.outcome).text, /slow$/)
+    t.match(await slow, /slow$/)
     t.strictSame(said(served, kid), ['answered', ...ofFastify])
     t.strictSame(said(served, 3 - kid), ofFastify)
     await served.counts(t, { done: 1, lost: 0, kills: {} })
@@ -42,7 +34,7 @@ withServer(
 
 withServer(
   "Fastify's onClose runs in every kid that a reload replaces",
-  { ...app('fastify-closes.js'), kids: 2 },
+  { ...httpApp('fastify-closes'), kids: 2 },
   async (t, served) => {
     await served.server.reload()
     await served.event('gone', undefined, 2)
@@ -53,7 +45,7 @@ withServer(
 
 withServer(
   'a quick stop runs none of them, only teardown',
-  { ...app('fastify-closes.js'), kids: 2 },
+  { ...httpApp('fastify-closes'), kids: 2 },
   async (t, served) => {
     await within(served.server.stop({ graceful: false }), 'the server to stop')
     for (const kid of [1, 2]) t.strictSame(said(served, kid), ['teardown'])
@@ -62,9 +54,9 @@ withServer(
 
 withServer(
   'an http.Server has its event close, and a listener for SIGTERM that closes it its callback',
-  { ...app('server-closes.js'), kids: 1 },
+  httpApp('server-closes'),
   async (t, served) => {
-    t.match((await served.ask({ send: get('/', 'Connection: close\r\n') })).text, /\d+$/)
+    t.match(await bodyOf(served), /\d+$/)
     // Which has nothing to wait for: neither 5 s for the listener, nor for the grace of idle connections.
     await within(served.server.stop(), 'the server to stop', 4_500)
     t.strictSame(said(served, 1), ['event close', 'callback of close(): well', 'teardown'])
@@ -73,29 +65,28 @@ withServer(
 
 withServer(
   'an app that closes its server by itself has its kid leave and be replaced',
-  { ...app('server-closes.js'), kids: 1 },
+  httpApp('server-closes'),
   async (t, served) => {
     const first = served.pid(1)
-    const { text } = await served.ask({ send: get('/close') })
-    t.match(text, new RegExp(`Connection: close\r\n.*\r\n\r\n${first}$`, 's'))
+    t.match(await new Connection(served).ask('/close'), { ...last, text: `${first}` })
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
     // It closes its server again when the kid's time has come. That is no second event.
     const closes = ['event close', 'callback of close(): well']
     t.strictSame(said(served, 1), [...closes, 'callback of close(): well', 'teardown'])
     await served.event('idle', ({ kid }) => kid === 2)
-    t.match((await served.ask({ send: get('/', 'Connection: close\r\n') })).text, /\d+$/)
+    t.match(await bodyOf(served), /\d+$/)
     await served.counts(t, { accepted: 2, lost: 0, kills: {} })
   },
 )
 
 withServer(
   'what http-terminator does, works: at a stop',
-  { ...app('terminates.js'), kids: 1 },
+  httpApp('terminates'),
   async (t, served) => {
-    const client = served.client({ send: get('/slow') })
+    const slow = new Connection(served).ask('/slow')
     await served.logged(/^serves \/slow$/)
     await within(served.server.stop(), 'the server to stop')
-    t.match((await client.outcome).text, /Connection: close\r\n.*done$/s)
+    t.match(await slow, { ...last, text: 'done' })
     t.strictSame(said(served, 1), ['terminated with 0 sockets', 'teardown'])
     await served.counts(t, { accepted: 1, done: 1, lost: 0 })
   },
@@ -103,13 +94,12 @@ withServer(
 
 withServer(
   'what http-terminator does, works: when the app wants it',
-  { ...app('terminates.js'), kids: 1 },
+  httpApp('terminates'),
   async (t, served) => {
-    const idle = served.client({ send: get() })
-    await idle.heard(/done$/)
-    const { text } = await served.ask({ send: get('/terminate') })
-    t.match(text, /Connection: close\r\n.*done$/s)
-    t.match((await idle.outcome).text, /done$/, 'it is closed')
+    const idle = new Connection(served)
+    t.match(await idle.ask(), { text: 'done' })
+    t.match(await new Connection(served).ask('/terminate'), { ...last, text: 'done' })
+    await within(idle.closed, 'the idle one to be closed')
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
     t.equal(said(served, 1)[0], 'terminated with 0 sockets')
     t.equal(said(served, 1).at(-1), 'teardown')
@@ -164,17 +154,8 @@ ends('never-finishes', 'and not more than 5 s', hooks, {}, [5_000, 6_500])
 
 withServer(
   'a CommonJS module may export a promise of its app',
-  { ...app('promised.cjs'), kids: 1 },
+  httpApp('promised.cjs'),
   async (t, served) => {
-    t.match((await served.ask({ send: get('/', 'Connection: close\r\n') })).text, /promised$/)
-  },
-)
-
-withNewServer(
-  'a promise of an app that is rejected is told when the server starts',
-  { ...app('promised-in-vain.cjs'), kids: 1, mayLog: [/.*/] },
-  async (t, served) => {
-    const error = await served.server.start().catch((cause: Error) => cause)
-    t.match(error, { name: 'KidError', message: /no database/ })
+    t.match(await bodyOf(served), /promised$/)
   },
 )

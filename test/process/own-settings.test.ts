@@ -1,14 +1,14 @@
 /** What an app has set on its own server holds as under plain Node.js, for a program that listens and for an exported app. */
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { connect as connectHttp2 } from 'node:http2'
-import { connect, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
-import type { PreforkerOptions, SocketAddress } from 'preforkd'
+import type { Socket } from 'node:net'
+import type { PreforkerOptions } from 'preforkd'
+import { connectTo, placeOf, portOf } from '../clients/tcp.js'
 import { until, within } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { fixture, withServer } from '../harness/served.js'
+import { tcpSockets } from './kernel.js'
 
 const app = fixture('apps/with-settings.js')
 /** How much two times of the same length may differ, in milliseconds. On a busy machine they do not each time. */
@@ -23,10 +23,6 @@ interface Seen {
 }
 
 type Open = (port: number) => Socket
-
-const openPlain: Open = (port) => connect(port, '127.0.0.1')
-const openSecure: Open = (port) =>
-  connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false })
 
 /** Says the next text when an answer to the one before has come, and waits for the server to end. */
 async function talk(socket: Socket, ...says: string[]): Promise<Seen> {
@@ -94,14 +90,10 @@ const usual: Row = {
   },
 }
 
-/** Which timer the kernel has for the server's side of a connection: 2 is that of SO_KEEPALIVE. */
-function timerOf(port: number, client: number): string {
-  const hex = (number: number) => number.toString(16).toUpperCase().padStart(4, '0')
-  const line = readFileSync('/proc/net/tcp', 'utf8')
-    .split('\n')
-    .map((text) => text.trim().split(/\s+/))
-    .find(([, own, other]) => own?.endsWith(`:${hex(port)}`) && other?.endsWith(`:${hex(client)}`))
-  return line?.[5]?.slice(0, 2) ?? 'none'
+/** Which timer the kernel has for the server's side of a connection. */
+function timerOf(server: number, client: number): string {
+  const found = tcpSockets().find(({ port, otherPort }) => port === server && otherPort === client)
+  return found?.timer ?? 'none'
 }
 
 const rows: Record<string, Row> = {
@@ -141,21 +133,6 @@ const rows: Record<string, Row> = {
   },
 }
 
-/** Starts the program without preforkd. */
-async function startPlain(env: Record<string, string>) {
-  const child = spawn(process.execPath, [app], {
-    env: { ...process.env, ...env },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-  const [port] = await within(once(child.stdout, 'data'), 'the program to listen')
-  const stop = async () => {
-    const ended = once(child, 'close')
-    child.kill()
-    await ended
-  }
-  return { port: Number(port), stop }
-}
-
 const ways: Record<string, PreforkerOptions> = {
   'a program that listens': { app, env: { LISTENS: '1' } },
   'an exported app': { handler: app, protocol: 'http', slots: 100 },
@@ -163,7 +140,7 @@ const ways: Record<string, PreforkerOptions> = {
 
 for (const [name, { settings, asks }] of Object.entries(rows)) {
   const env = { SETTINGS: JSON.stringify(settings) }
-  const open = name === 'https' ? openSecure : openPlain
+  const open = (port: number) => connectTo({ ...placeOf(port), secure: name === 'https' })
   for (const [way, options] of Object.entries(ways)) {
     // A server of https cannot be exported: preforkd encrypts itself (tlsCert).
     if (name === 'https' && way === 'an exported app') continue
@@ -171,13 +148,17 @@ for (const [name, { settings, asks }] of Object.entries(rows)) {
       `${way}: ${name}`,
       { ...options, kids: 1, env: { ...options.env, ...env }, listen: '127.0.0.1:0' },
       async (t, served) => {
-        const { port } = served.server.addresses[0] as SocketAddress & { kind: 'tcp' }
-        const plain = await startPlain({ LISTENS: '1', ...env })
+        const port = portOf(served)
+        const plain = new Run(t, [], { program: app, env: { LISTENS: '1', ...env } })
+        await until(() => plain.stdout !== '', 'the program to listen without preforkd')
         try {
           const all = Object.entries(asks).map(async ([setting, ask]) => {
             const times: string[] = []
             for (let isSame = false; !isSame && times.length < tries; ) {
-              const [here, there] = await Promise.all([ask(port, open), ask(plain.port, open)])
+              const [here, there] = await Promise.all([
+                ask(port, open),
+                ask(Number(plain.stdout), open),
+              ])
               t.equal(here.text, there.text, setting)
               isSame = Math.abs(here.closedAfter - there.closedAfter) < tolerance
               if (!isSame) times.push(`${here.closedAfter} ms, ${there.closedAfter} ms plain`)
@@ -186,7 +167,8 @@ for (const [name, { settings, asks }] of Object.entries(rows)) {
           })
           await Promise.all(all)
         } finally {
-          await plain.stop()
+          plain.signal('SIGTERM')
+          await plain.ended
         }
       },
     )

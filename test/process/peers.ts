@@ -3,10 +3,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { connect, type NetConnectOpts } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
+import { Client, type Where } from '../clients/tcp.js'
 import { until, within } from '../harness/processes.js'
 
 /** Where Debian puts daemons; not every user's PATH has it. */
@@ -49,6 +49,21 @@ export function peerDirectory(t: Test): string {
   return directory
 }
 
+/** The configuration of an nginx in the foreground that writes to `directory` alone; `http` is what it serves. */
+export function nginxConfig(directory: string, http: string): string {
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+  return `daemon off;
+    master_process off;
+    pid ${directory}/pid;
+    error_log stderr;
+    events {}
+    http {
+      access_log off;
+      ${temporary.map((name) => `${name}_temp_path ${directory}/${name};`).join('\n')}
+      ${http}
+    }`
+}
+
 /** A peer that runs. */
 export interface Peer {
   readonly process: ChildProcess
@@ -88,15 +103,15 @@ export function startPeer(
 }
 
 /** Settles once somebody accepts connections there: a peer that has just been started. */
-export async function accepting(address: NetConnectOpts, peer: Peer): Promise<void> {
-  const accepts = () =>
-    new Promise<boolean>((resolve) => {
-      const socket = connect(address, () => resolve(true)).once('error', () => resolve(false))
-      socket.once('connect', () => socket.destroy())
-    })
+export async function accepting(where: Where, peer: Peer): Promise<void> {
+  const accepts = async () => {
+    const client = new Client(where)
+    await client.connected
+    return (await client.drop()).result !== 'refused'
+  }
   await until(
     async () => peer.process.exitCode !== null || (await accepts()),
-    `somebody to accept at ${JSON.stringify(address)}`,
+    `somebody to accept at ${JSON.stringify(where)}`,
   )
   if (peer.process.exitCode !== null) throw new Error(`it has ended: ${peer.said()}`)
 }

@@ -2,8 +2,9 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../harness/processes.js'
-import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { ask, Connection, jsonOf } from '../clients/http.js'
+import { until, within } from '../harness/processes.js'
+import { fixture, type ServerOptions, withServer } from '../harness/served.js'
 
 const app = {
   ...{ handler: fixture('handlers/preloaded.js'), protocol: 'http', kids: 1 },
@@ -16,12 +17,6 @@ interface Told {
   readonly before: number
 }
 
-/** What the app has to tell. */
-async function ask(served: Served): Promise<Told> {
-  const { text } = await served.ask({ send: 'GET / HTTP/1.0\r\n\r\n' })
-  return JSON.parse(text.slice(text.indexOf('\r\n\r\n'))) as Told
-}
-
 for (const preload of ['off', 'on', 'required'] as const) {
   const isWarmed = preload !== 'off'
   withServer(
@@ -31,7 +26,7 @@ for (const preload of ['off', 'on', 'required'] as const) {
       logs: isWarmed ? [isNoCopy] : [],
     }),
     async (t, served) => {
-      const { called, before } = await ask(served)
+      const { called, before } = await jsonOf<Told>(served)
       const hooks = ['preload', ...(isWarmed ? ['warm'] : []), 'afterFork', 'setup']
       t.strictSame(
         called,
@@ -63,7 +58,7 @@ for (const [what, options, why] of failures) {
     `a kid serves although it cannot be warmed: ${what}`,
     { ...options, preload: 'required', logs: [isNoCopy, why] },
     async (t, served) => {
-      t.match(await ask(served), { called: ['preload 1', /./, /./] })
+      t.match(await jsonOf<Told>(served), { called: ['preload 1', /./, /./] })
       await served.counts(t, { deaths: 0, lost: 0 })
     },
   )
@@ -73,15 +68,15 @@ withServer(
   'requests that have warmed a kid leave its limits for clients in force',
   { ...app, preload: 'on', maxParked: 2, keepAliveTimeout: '1m', logs: [isNoCopy] },
   async (t, served) => {
-    const send = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'
-    const first = served.client({ send })
-    await first.answered
-    await served.client({ send }).answered
+    const first = new Connection(served)
+    t.match(await first.ask(), { headers: { connection: 'keep-alive' } }, 'it is not asked to go')
+    const second = new Connection(served)
+    await second.ask()
     // One connection too many. It is new, so one that has had its answer must go.
     served.client()
-    const { result, text } = await first.outcome
-    t.equal(result, 'ok')
-    t.notMatch(text, /Connection: close/i, 'it was not asked to go')
+    await within(first.closed, 'the first to be ended')
+    t.equal(first.socket.errored, null, 'without a reset')
+    await second.leave()
   },
 )
 
@@ -89,8 +84,8 @@ withServer(
   'an app that has answered such requests can still close its server: the kid is replaced',
   { ...app, preload: 'on', logs: [isNoCopy] },
   async (t, served) => {
-    await served.ask({ send: 'GET /close HTTP/1.0\r\n\r\n' })
+    await ask(served, '/close')
     await served.event('gone', ({ kid }) => kid === 1)
-    t.match((await ask(served)).called, ['preload 2'])
+    t.match((await jsonOf<Told>(served)).called, ['preload 2'])
   },
 )

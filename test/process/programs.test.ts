@@ -4,11 +4,13 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { test } from 'tap'
 import type { Client } from '../clients/tcp.js'
+import { portOf } from '../clients/tcp.js'
 import { descriptorsOf, isAlive, lookAt, offspring, signal, until } from '../harness/processes.js'
 import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
+import { sessionOf } from './kernel.js'
 import { peerDirectory, without } from './peers.js'
+import { withServerUnless } from './usual.js'
 
 /** A client may come before the parent knows that the one before it is done, on a busy machine. */
 const early = /^overload begins/
@@ -55,7 +57,7 @@ withServer(
       t.equal(input?.slice(1), output?.slice(1))
       const flags = /^flags:\t(\d+)$/m.exec(readFileSync(`/proc/${pid}/fdinfo/0`, 'latin1'))?.[1]
       t.equal(Number.parseInt(flags ?? '', 8) & 0o4000, 0, 'which blocks')
-      const [, , group, session] = statOf(pid)
+      const { group, session } = sessionOf(pid)
       t.strictSame([group, session], [pid, pid], 'in a session of its own')
     }
     t.match(await one.end(), { result: 'ok', text: 'hello' })
@@ -76,13 +78,6 @@ withServer(
     await served.event('idle', ({ kid }) => kid === 2)
   },
 )
-
-/** State, parent, group and session of a process. */
-function statOf(pid: number): (string | number)[] {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-  const [state = '', ...numbers] = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return [state, ...numbers.slice(0, 3).map(Number)]
-}
 
 withServer(
   'the environment says who speaks with whom, by the conventions of UCSPI',
@@ -118,7 +113,7 @@ withServer(
       ['127.0.0.1', four, 0],
       ['::1', six, 1],
     ] as const) {
-      const { port } = served.server.addresses[number] as { port: number }
+      const port = portOf(served, number)
       const remote = { TCPREMOTEIP: ip, TCPREMOTEPORT: /^\d+$/ }
       t.matchStrict(env, { PROTO: 'TCP', TCPLOCALIP: ip, TCPLOCALPORT: `${port}`, ...remote })
       t.equal(Object.keys(env ?? {}).length, 5)
@@ -215,8 +210,6 @@ withServer(
   },
 )
 
-const noGit = without('git')
-
 /** Runs git in a directory, with no settings but ours; bounded in time. */
 async function git(directory: string, ...args: string[]): Promise<string> {
   const env = { PATH: process.env.PATH, HOME: directory, GIT_CONFIG_NOSYSTEM: '1' }
@@ -225,34 +218,30 @@ async function git(directory: string, ...args: string[]): Promise<string> {
   return (await promisify(execFile)('git', [...me, ...args], options)).stdout
 }
 
-if (noGit !== false) {
-  void test('git clones from git daemon', { skip: noGit }, async () => {})
-} else {
-  let directory = ''
-  withServer(
-    'git clones from git daemon, which inetd would start',
-    (t) => {
-      directory = peerDirectory(t)
-      return {
-        program: ['git', 'daemon', '--inetd', '--export-all', `--base-path=${directory}`],
-        kids: 2,
-        env: { HOME: directory },
-      }
-    },
-    async (t, served) => {
-      const repository = join(directory, 'served')
-      mkdirSync(repository)
-      writeFileSync(join(repository, 'file'), 'content\n'.repeat(10_000))
-      await git(repository, 'init', '-q', '-b', 'main')
-      await git(repository, 'add', 'file')
-      await git(repository, 'commit', '-q', '-m', 'one')
-      const commit = (await git(repository, 'rev-parse', 'HEAD')).trim()
-      const { port } = served.server.addresses[0] as { port: number }
-      const url = `git://127.0.0.1:${port}/served`
-      t.match(await git(directory, 'ls-remote', url), `${commit}\trefs/heads/main`)
-      await git(directory, 'clone', '-q', url, 'cloned')
-      t.equal((await git(join(directory, 'cloned'), 'rev-parse', 'HEAD')).trim(), commit)
-      await served.until(() => served.counters.done === 2)
-    },
-  )
-}
+let directory = ''
+withServerUnless(
+  without('git'),
+  'git clones from git daemon, which inetd would start',
+  (t) => {
+    directory = peerDirectory(t)
+    return {
+      program: ['git', 'daemon', '--inetd', '--export-all', `--base-path=${directory}`],
+      kids: 2,
+      env: { HOME: directory },
+    }
+  },
+  async (t, served) => {
+    const repository = join(directory, 'served')
+    mkdirSync(repository)
+    writeFileSync(join(repository, 'file'), 'content\n'.repeat(10_000))
+    await git(repository, 'init', '-q', '-b', 'main')
+    await git(repository, 'add', 'file')
+    await git(repository, 'commit', '-q', '-m', 'one')
+    const commit = (await git(repository, 'rev-parse', 'HEAD')).trim()
+    const url = `git://127.0.0.1:${portOf(served)}/served`
+    t.match(await git(directory, 'ls-remote', url), `${commit}\trefs/heads/main`)
+    await git(directory, 'clone', '-q', url, 'cloned')
+    t.equal((await git(join(directory, 'cloned'), 'rev-parse', 'HEAD')).trim(), commit)
+    await served.until(() => served.counters.done === 2)
+  },
+)

@@ -13,8 +13,14 @@ test('an upgrade for which descriptors are short fails, and the old parent goes 
   skip: without('prlimit'),
 }, async (t) => {
   const deploy = new Deploy(t)
-  const server = new Signalled(t, ['--handler', deploy.handler, '--kids', '1', '--upgrade', 'on'])
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, [
+    '--handler',
+    deploy.handler,
+    '--kids',
+    '1',
+    '--upgrade',
+    'on',
+  ])
   const { parent } = server
   const whys: string[] = []
   const isReplaced = () => server.lines(/^ready: /).length > 1
@@ -40,8 +46,7 @@ test('a parent that may not signal its kids ends them by their pipes', {
 }, async (t) => {
   const how = { node: 'setpriv', flags: ['--bounding-set', '-kill', process.execPath] }
   const args = ['--handler', fixture('handlers/says-its-pid.js'), '--kids', '2', '--user', 'nobody']
-  const server = new Signalled(t, args, undefined, how)
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, args, undefined, how)
   server.signal('SIGINT')
   t.equal(await server.run.end(t), 0, 'exit code')
   t.strictSame(complaints(server.run.log), [])

@@ -1,16 +1,13 @@
 /** The requests of real kids as their parent sees them: how many, how fast, and what a kid was serving when it died. */
 
-import { ask, askUntil } from '../features/admin/asking.js'
+import { ask, Connection } from '../clients/http.js'
+import { adminAt, ask as askAdmin, askUntil } from '../features/admin/asking.js'
 import { request } from '../features/scgi/requests.js'
-import { fixture, handler, type Served, socketPath, withServer } from '../harness/served.js'
+import { pass } from '../harness/processes.js'
+import { fixture, handler, socketPath, withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
-const app = { handler: fixture('apps/does-as-told.js'), protocol: 'http' } as const
-
-function get(served: Served, url: string) {
-  const client = served.client()
-  client.socket.write(`GET ${url} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n`)
-  return client
-}
+const app = { ...httpApp('does-as-told'), slots: 4 }
 
 let control = ''
 
@@ -18,36 +15,34 @@ withServer(
   'requests are counted, also those of kids that have gone',
   (t) => {
     control = socketPath(t)
-    return { ...app, control, status: '127.0.0.1:0', kids: 1, slots: 4 }
+    return { ...app, control, status: '127.0.0.1:0' }
   },
   async (t, served) => {
     for (const status of [200, 204, 404, 500, 503]) {
-      await get(served, `/status/${status}?token=secret`).outcome
+      await ask(served, `/status/${status}?token=secret`)
     }
     const first = await askUntil(control, '/status', ({ requests }) => requests?.total === 5)
     t.match(first.requests, { errors5xx: 2, p50: Number, p99: Number })
     t.match(first.kids[0].requests, { total: 5 })
-    const { failed } = (await ask(control, '/requests')).json
+    const { failed } = (await askAdmin(control, '/requests')).json
     const record = { path: 'GET /status/*', count: 1, kid: first.kids[0].number, lasted: Number }
     t.match(failed, [
       { ...record, status: 503, text: 'GET /status/503' },
       { ...record, status: 500, text: 'GET /status/500' },
     ])
     t.strictSame(first.requests.failed, failed)
-    const { msg } = await served.logged(/^status at /)
-    const port = Number(/:(\d+)$/.exec(msg)?.[1])
-    const open = { kind: 'tcp', name: '', host: '127.0.0.1', port } as const
-    t.notMatch((await ask(open, '/status')).text, '/status', 'paths may hold tokens')
-    t.equal((await ask(open, '/requests')).status, 403)
+    const open = await adminAt(served, 'status')
+    t.notMatch((await askAdmin(open, '/status')).text, '/status', 'paths may hold tokens')
+    t.equal((await askAdmin(open, '/requests')).status, 403)
 
     t.comment('a reload')
     await served.server.reload()
     await served.event('gone')
-    await get(served, '/status/200').outcome
+    await ask(served, '/status/200')
     const second = await askUntil(control, '/status', ({ requests }) => requests.total === 6)
     t.match(second.kids[0].requests, { total: 1 })
     t.equal(second.requests.failed.length, 2)
-    const { text } = await ask(control, '/metrics')
+    const { text } = await askAdmin(control, '/metrics')
     t.match(text, 'preforkd_http_requests_total{code="2xx"} 3\n')
     t.match(text, 'preforkd_http_requests_total{code="5xx"} 2\n')
     t.match(text, 'preforkd_http_request_duration_seconds_count 6\n')
@@ -58,17 +53,17 @@ withServer(
   'a kid that dies has left word of what it was serving',
   () => ({
     ...app,
-    ...{ kids: 1, slots: 4, maxOrders: 1 },
+    maxOrders: 1,
     logs: [
       /^kid 1 ended by SIGSEGV, at: GET \/wait\/long, GET \/die\/SIGSEGV$/,
       /^kid 1 died: 2 connections lost, at: GET \/wait\/long, GET \/die\/SIGSEGV$/,
     ],
   }),
   async (t, served) => {
-    const waiting = get(served, '/wait/long?secret')
+    const waiting = ask(served, '/wait/long?secret')
     await served.until(() => served.server.status().kids[0]?.label === 'GET /wait/long')
-    await get(served, '/die/SIGSEGV').outcome
-    await waiting.outcome
+    await ask(served, '/die/SIGSEGV')
+    await waiting
     const { label } = await served.event('lost')
     t.equal(label, 'GET /wait/long, GET /die/SIGSEGV')
   },
@@ -114,7 +109,7 @@ withServer(
     second.socket.write('x')
     // Nothing tells that it waits, except that others of this age are served.
     await served.event('overload', ({ on }) => on)
-    await new Promise((resolve) => setTimeout(resolve, 50))
+    await pass(50)
     first.socket.write('x')
     t.ok(Number((await first.outcome).text) <= begun)
     const waited = Number((await second.outcome).text)
@@ -126,7 +121,7 @@ withServer(
   'a request that takes long is named while it does, with what its kid does',
   () => ({
     ...app,
-    ...{ kids: 1, slots: 4, slowAfter: 300 },
+    slowAfter: 300,
     logs: [
       /^kid 1 has served GET \/wait for .* s; it waits, the event loop is free$/,
       /^kid 1 has served GET \/block\/6000 for .*; it was .*in block \(.*does-as-told\.js:\d+/,
@@ -135,11 +130,12 @@ withServer(
     unfinished: true,
   }),
   async (t, served) => {
-    const waiting = get(served, '/wait?for=ever')
+    const waiting = new Connection(served)
+    void waiting.ask('/wait?for=ever')
     const line = await served.logged(/has served GET \/wait/)
     t.match(line, { kid: 1, request: 'GET /wait', others: 0 })
-    await waiting.drop()
-    await get(served, '/block/6000').outcome
+    await waiting.leave()
+    await ask(served, '/block/6000')
     t.equal(served.log.filter(({ msg }) => /GET \/wait/.test(msg)).length, 1, 'once')
   },
 )
@@ -148,11 +144,11 @@ withServer(
   'a slow request that has ended before anybody looked is named too',
   () => ({
     ...app,
-    ...{ kids: 1, slots: 4, slowAfter: 200 },
+    slowAfter: 200,
     logs: [/^kid 1 has served GET \/block\/230 for /],
   }),
   async (_, served) => {
-    await get(served, '/block/230').outcome
+    await ask(served, '/block/230')
     await served.logged(/^kid 1 has served/)
   },
 )

@@ -2,10 +2,10 @@
 
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect } from 'node:http2'
-import { Agent, get } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { connect as connectTls } from 'node:tls'
-import type { SocketAddress } from 'preforkd'
+import type { ConnectionOptions, TLSSocket } from 'node:tls'
+import { ask, Connection } from '../clients/http.js'
+import { connectTo, placeOf, portOf } from '../clients/tcp.js'
 import { within } from '../harness/processes.js'
 import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
 
@@ -14,15 +14,9 @@ const options = {
   listen: [...'abc'].map((name) => `${name}=127.0.0.1:0`),
 }
 
-function portOf(served: Served, listener: number): number {
-  return (served.server.addresses[listener] as SocketAddress & { kind: 'tcp' }).port
-}
-
-/** The body of an answer of HTTP/1. */
-async function ask(agent: Agent, port: number, path: string): Promise<string> {
-  const request = get({ agent, port, host: '127.0.0.1', path, rejectUnauthorized: false })
-  const [response] = await within(once(request, 'response'), 'an answer')
-  return text(response)
+/** A connection of HTTP/1 with TLS. */
+function kept(served: Served, listener = 0, handshake: ConnectionOptions = {}): Connection {
+  return new Connection({ ...placeOf(served, listener), secure: true, handshake })
 }
 
 /** The body of an answer of HTTP/2. */
@@ -34,7 +28,7 @@ withServer(
   'connections that are encrypted or speak HTTP/2 hold a slot only while they have requests',
   { ...options, kids: 1, slots: 1, logs: [/the app failed/] },
   async (t, served) => {
-    const agent = new Agent({ keepAlive: true, maxSockets: 1 })
+    const first = kept(served)
     const secure = connect(`https://127.0.0.1:${portOf(served, 1)}`, { rejectUnauthorized: false })
     const plain = connect(`http://127.0.0.1:${portOf(served, 2)}`)
     const held = (count: number) =>
@@ -43,14 +37,14 @@ withServer(
         `${count} slots to be held`,
       )
     for (const round of ['first', 'second']) {
-      t.equal(await ask(agent, portOf(served, 0), '/0'), 'HTTP/1.1', round)
+      t.equal((await first.ask('/0')).text, 'HTTP/1.1', round)
       t.equal(await askBy(secure, '/0'), 'HTTP/2.0', round)
       t.equal(await askBy(plain, '/0'), 'HTTP/2.0', round)
     }
 
-    const fallback = new Agent({ keepAlive: true })
-    t.equal(await ask(fallback, portOf(served, 1), '/0'), 'HTTP/1.1')
-    t.match(await ask(fallback, portOf(served, 1), '/fail'), /^Internal Server Error/)
+    const fallback = kept(served, 1)
+    t.equal((await fallback.ask('/0')).text, 'HTTP/1.1')
+    t.match((await fallback.ask('/fail')).text, /^Internal Server Error/)
     t.match(await askBy(secure, '/fail'), /^Internal Server Error/)
     await held(0)
 
@@ -60,23 +54,22 @@ withServer(
     await Promise.all([slow, askBy(plain, '/0').then(() => order.push('waited'))])
     t.strictSame(order, ['slow', 'waited'], 'a stream waits for the slot')
 
-    const chat = connectTls({ port: portOf(served, 0), rejectUnauthorized: false })
+    const chat = connectTo({ ...placeOf(served), secure: true })
     chat.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: chat\r\n\r\n')
     t.match(String(await within(once(chat, 'data'), 'a welcome')), /welcome$/)
     await served.until(() => served.counters.detached === 1, 'it to give back its slot')
-    t.equal(await ask(agent, portOf(served, 0), '/0'), 'HTTP/1.1')
-    for (const one of [agent, fallback, chat, secure, plain]) one.destroy()
+    t.equal((await first.ask('/0')).text, 'HTTP/1.1')
+    for (const one of [first.socket, fallback.socket, chat, secure, plain]) one.destroy()
   },
 )
 
 /** Whether a client resumes its session, and the session that it has then. TLS 1.2 gives one with the handshake. */
 async function visit(served: Served, session?: Buffer) {
-  const port = portOf(served, 0)
-  const socket = connectTls({ port, session, maxVersion: 'TLSv1.2', rejectUnauthorized: false })
-  await within(once(socket, 'secureConnect'), 'a handshake')
+  const connection = kept(served, 0, { session, maxVersion: 'TLSv1.2' })
+  const socket = connection.socket as TLSSocket
+  if ((await connection.ask('/0')).status !== 200) throw new Error('no answer')
   const seen = { isResumed: socket.isSessionReused(), session: socket.getSession() as Buffer }
-  socket.end('GET /0 HTTP/1.0\r\n\r\n')
-  await within(text(socket), 'an answer')
+  await connection.leave()
   return seen
 }
 
@@ -141,7 +134,7 @@ withServer(
   'an answer that ends its connection comes whole, although the client has sent more',
   { ...options, kids: 1 },
   async (t, served) => {
-    const socket = connectTls({ port: portOf(served, 0), rejectUnauthorized: false })
+    const socket = connectTo({ ...placeOf(served), secure: true })
     socket.write('GET /large HTTP/1.1\r\nHost: a\r\n\r\n')
     let length = 0
     // What the kid has not read when it closes the connection would reset it.
@@ -161,14 +154,9 @@ withServer(
     return { app, appArgs: [path], listen: [`unix:${path}`], kids: 1, slots: 1 }
   },
   async (t, served) => {
-    const { path } = served.server.addresses[0] as SocketAddress & { kind: 'unix' }
-    const sockets = []
-    for (const client of ['the first', 'another']) {
-      const socket = connectTls({ path, rejectUnauthorized: false })
-      sockets.push(socket)
-      socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
-      t.match(String(await within(once(socket, 'data'), 'an answer')), /^HTTP\/1\.1 200 /, client)
-    }
-    for (const socket of sockets) socket.destroy()
+    const first = kept(served)
+    t.match(await first.ask(), { status: 200 })
+    t.match(await ask({ ...placeOf(served), secure: true }), { status: 200 }, 'another')
+    await first.leave()
   },
 )

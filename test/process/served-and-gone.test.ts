@@ -5,17 +5,13 @@ import { get } from '../features/http/serving.js'
 import { request } from '../features/scgi/requests.js'
 import { fairNow } from '../harness/fair-time.js'
 import { within } from '../harness/processes.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { fixture, handler, type ServerOptions, withServer } from '../harness/served.js'
 import { type Invitation, receive } from './guests.js'
 import { isInstalled } from './peers.js'
+import { isIdle } from './usual.js'
 
 /** In milliseconds, after the last client was served, and for a graceful stop when all have gone; a busy machine needs four times as long as an idle one. */
 const soon = 4_000
-
-function isAtRest({ server }: Served, count: number): boolean {
-  const { kids, counters } = server.status()
-  return counters.done === count && kids.every(({ state, held }) => state === 'idle' && held === 0)
-}
 
 /** A server that has had so many guests is soon at rest, also while some of them stay, and stops soon when they have gone. */
 function outlives(title: string, options: ServerOptions, invitation: Invitation): void {
@@ -24,7 +20,11 @@ function outlives(title: string, options: ServerOptions, invitation: Invitation)
     const { count } = invitation
     const { failures, leave } = await receive(served, invitation)
     t.strictSame(failures, [], 'all were served')
-    await served.until(() => isAtRest(served, count), 'no kid to be busy', soon)
+    await served.until(
+      () => served.counters.done === count && isIdle(served),
+      'no kid to be busy',
+      soon,
+    )
     leave()
     const begun = fairNow()
     await within(served.server.stop(), 'a graceful stop')

@@ -1,12 +1,12 @@
 /** Servers that accept by themselves on inherited listeners: supervised, restarted, reloaded, drained; run with the other tests. */
 
 import { writeFileSync } from 'node:fs'
-import { get } from 'node:http'
 import { join } from 'node:path'
-import { test } from 'tap'
+import { bodyOf } from '../clients/http.js'
 import { isAlive, until } from '../harness/processes.js'
 import { fixture, type ServerOptions, withNewServer, withServer } from '../harness/served.js'
 import { peerDirectory, without } from './peers.js'
+import { withServerUnless } from './usual.js'
 
 const takesFd = fixture('servers/takes-fd.js')
 
@@ -114,38 +114,24 @@ def app(environ, start_response):
     return [('%s %d' % (environ['PATH_INFO'], os.getppid())).encode()]
 `
 
-const missing = without('gunicorn')
-if (missing) void test('gunicorn as a server', { skip: missing }, async () => {})
-else {
-  withServer(
-    'gunicorn serves on the listener it is given, and drains when told to',
-    (t) => {
-      const directory = peerDirectory(t)
-      writeFileSync(join(directory, 'app.py'), app)
-      return {
-        server: `gunicorn --bind fd://$(preforkd.sockets.web) --workers 1 --chdir ${directory} app:app`,
-        listen: 'web=127.0.0.1:0',
-        mayLog: [/\[INFO\]/],
-      }
-    },
-    async (t, served) => {
-      const [address] = served.server.addresses
-      const port = address?.kind === 'tcp' ? address.port : 0
-      const text = await new Promise<string>((resolve, reject) => {
-        get({ host: '127.0.0.1', port, path: '/hello', timeout: 10_000 }, (response) => {
-          let body = ''
-          response.setEncoding('utf8').on('data', (chunk) => {
-            body += chunk
-          })
-          response.on('end', () => resolve(body))
-        }).on('error', reject)
-      })
-      const arbiter = served.pid(1)
-      t.equal(text, `/hello ${arbiter}`)
-      await served.server.stop()
-      t.notOk(isAlive(arbiter))
-      t.match(served.counters.kills, {}, 'it has ended by itself')
-      await until(() => served.living.length === 0, 'nobody to be left')
-    },
-  )
-}
+withServerUnless(
+  without('gunicorn'),
+  'gunicorn serves on the listener it is given, and drains when told to',
+  (t) => {
+    const directory = peerDirectory(t)
+    writeFileSync(join(directory, 'app.py'), app)
+    return {
+      server: `gunicorn --bind fd://$(preforkd.sockets.web) --workers 1 --chdir ${directory} app:app`,
+      listen: 'web=127.0.0.1:0',
+      mayLog: [/\[INFO\]/],
+    }
+  },
+  async (t, served) => {
+    const arbiter = served.pid(1)
+    t.equal(await bodyOf(served, '/hello'), `/hello ${arbiter}`)
+    await served.server.stop()
+    t.notOk(isAlive(arbiter))
+    t.match(served.counters.kills, {}, 'it has ended by itself')
+    await until(() => served.living.length === 0, 'nobody to be left')
+  },
+)

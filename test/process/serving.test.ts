@@ -1,14 +1,7 @@
 /** What a healthy server does with connections: one order each, spread, slots, choice of kids, several listeners. */
 
-import type { Client } from '../clients/tcp.js'
-import { handler, type Served, socketPath, withServer } from '../harness/served.js'
-
-/** So many clients at once, each answered and held. */
-async function holding(served: Served, count: number): Promise<Client[]> {
-  const clients = Array.from({ length: count }, () => served.client())
-  await Promise.all(clients.map(({ answered }) => answered))
-  return clients
-}
+import { handler, socketPath, withServer } from '../harness/served.js'
+import { holding } from './usual.js'
 
 withServer(
   'a hundred connections one after another are each accepted at the first order',

@@ -1,24 +1,17 @@
 /** What the log says of kids that hang: the line of the app in which they do, and what else they wait for. */
 
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import type { Test } from 'tap'
+import { ask, bodyOf } from '../clients/http.js'
 import { until } from '../harness/processes.js'
 import { fixture, handler, type Served, withNewServer, withServer } from '../harness/served.js'
+import { listeningPorts } from './kernel.js'
+import { peerDirectory } from './peers.js'
 
 const file = fixture('listening/hangs.js')
 const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const
-const request = (path: string) => `GET /${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`
 
 /** The line of the fixture in which a text stands. */
 function lineOf(text: string): number {
@@ -28,12 +21,12 @@ function lineOf(text: string): number {
 
 /** Lets a kid hang, and returns what the log says when it is killed. */
 async function killed(served: Served, path: string) {
-  const client = served.client({ send: request(path) })
+  const answer = ask(served, { path: `/${path}`, timeout: 60_000 })
   const { kid } = await served.event('order')
   // A busy machine gives kids more time.
   await served.until(() => served.seen('kill').length > 0, 'a kid to be killed', 60_000)
   const line = await served.logged(/^killed kid/)
-  await client.outcome
+  await answer
   return { kid, line, stack: (line.stack ?? []) as string[] }
 }
 
@@ -72,34 +65,19 @@ withServer(
   },
 )
 
-/** How many ports of 127.0.0.1 a process listens at. */
-function portsOf(pid: number): number {
-  const files = readdirSync(`/proc/${pid}/fd`).map((fd) => {
-    try {
-      return readlinkSync(`/proc/${pid}/fd/${fd}`)
-    } catch {
-      // That of the directory itself, or just closed.
-      return ''
-    }
-  })
-  const rows = readFileSync('/proc/net/tcp', 'utf8').split('\n')
-  return rows
-    .map((row) => row.trim().split(/\s+/))
-    .filter(
-      ([, , , state, , , , , , inode]) => state === '0A' && files.includes(`socket:[${inode}]`),
-    ).length
-}
+/** How many ports a process listens at. */
+const portsOf = (pid: number) => listeningPorts(pid).length
 
 withServer(
   'a kid that only blocks for a while goes on as before, and its inspector is closed',
   { ...app, kids: 1 },
   async (t, served) => {
     t.equal(portsOf(served.pid(1)), 1, 'only the server listens')
-    const brief = served.ask({ send: request('brief') })
+    const brief = bodyOf(served, '/brief')
     await until(() => portsOf(served.pid(1)) === 2, 'the inspector to be opened')
-    t.match((await brief).text, /from \d+$/)
+    t.match(await brief, /from \d+$/)
     await until(() => portsOf(served.pid(1)) === 1, 'the inspector to be closed')
-    t.match((await served.ask({ send: request('') })).text, /from \d+$/)
+    t.match(await bodyOf(served), /from \d+$/)
     t.strictSame(served.counters.kills, {})
   },
 )
@@ -121,8 +99,7 @@ withNewServer(
 
 /** A handler in TypeScript, compiled with a source map beside it. */
 function compiled(t: Test): string {
-  const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = peerDirectory(t)
   const source = `interface Never {
   readonly read: string
 }

@@ -6,7 +6,8 @@ import { createPreforker, ListenError, UsageError } from 'preforkd'
 import { test } from 'tap'
 import { statOf } from '../../src/system/processes/stat.js'
 import { isAlive, until, within } from '../harness/processes.js'
-import { handler, withNewServer, withServer } from '../harness/served.js'
+import { fixture, handler, withNewServer, withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
 withNewServer(
   'a server starts only once',
@@ -20,6 +21,28 @@ withNewServer(
     await t.rejects(server.start(), UsageError)
   },
 )
+
+for (const [what, options, message] of [
+  [
+    'allowHalfOpen that is neither true nor false',
+    handler('half-open-is-a-word'),
+    `handler ${fixture('handlers/half-open-is-a-word.js')} exports allowHalfOpen, but it is neither true nor false: string`,
+  ],
+  [
+    'an app that listens by itself',
+    httpApp('listens'),
+    `the default export of handler ${fixture('apps/listens.js')} has called listen(): leave that to `,
+  ],
+  ['a promise of an app that is rejected', httpApp('promised-in-vain.cjs'), /no database/],
+] as const) {
+  withNewServer(
+    `${what} fails the start`,
+    { ...options, kids: 1, mayLog: [/.*/] },
+    async (t, served) => {
+      t.match(await served.server.start().catch((cause) => cause), { name: 'KidError', message })
+    },
+  )
+}
 
 withNewServer(
   'a server that was told to stop while it starts serves those who wait, and is never ready',
@@ -194,5 +217,18 @@ withServer(
     t.match(msg, /^waits for 1 kid to finish; the oldest connections: kid \d, \d+ s: holds \d+$/)
     await held.end()
     await within(stopped, 'the server to stop')
+  },
+)
+
+withServer(
+  'a logger that was brought along says the name too, which a reload cannot change',
+  { ...handler('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
+  async (t, { server, log }) => {
+    const message =
+      'a reload cannot change name, from "shop" to "none": that takes a restart or an upgrade'
+    const nameless = { ...handler('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
+    await t.rejects(server.reload(nameless), { message })
+    await server.stop()
+    t.ok(log.length > 1 && log.every(({ name }) => name === 'shop'))
   },
 )

@@ -1,30 +1,41 @@
 /** Time limits on connections, and a parent that is itself held up: nobody is blamed for what was not theirs. */
 
+import { get } from '../features/http/serving.js'
 import { hold, signal, within } from '../harness/processes.js'
 import { fixture, handler, withServer } from '../harness/served.js'
 
-withServer(
-  'with one slot a connection that exceeds connectionTimeout ends with its kid, named by its label',
-  {
-    ...handler('never-ends'),
-    kids: 1,
-    connectionTimeout: 400,
-    logs: [
-      /^killed kid 1: connection timeout: held a connection for \d+ ms: never ends; it was (asleep|running)/,
-      /^kid 1 died: 1 connection lost, at: never ends$/,
-    ],
-  },
-  async (t, served) => {
-    const { endedAfter } = await served.ask()
-    t.ok(endedAfter > 350, `ended after ${endedAfter.toFixed()} ms`)
-    t.match(await served.event('kill'), { kid: 1, reason: 'connection timeout' })
-    await served.event('idle', ({ kid }) => kid === 2)
-  },
-)
+// With several slots the kid ends the connection first, and is killed because even then that is not done.
+for (const [slots, why] of [
+  [
+    1,
+    /^killed kid 1: connection timeout: held a connection for \d+ ms: never ends; it was (asleep|running)/,
+  ],
+  [2, /^killed kid 1: connection timeout: .*: never ends; it was /],
+] as const) {
+  withServer(
+    `with slots ${slots} a connection that exceeds connectionTimeout ends with its kid, named by its label`,
+    {
+      ...handler('never-ends'),
+      ...{ kids: 1, slots, connectionTimeout: 400 },
+      logs: [why, /^kid 1 died: 1 connection lost, at: never ends$/],
+    },
+    async (t, served) => {
+      const { endedAfter } = await served.ask()
+      t.ok(endedAfter > 350, `ended after ${endedAfter.toFixed()} ms`)
+      t.match(await served.event('kill'), { kid: 1, reason: 'connection timeout' })
+      t.match(await served.event('lost'), { lost: 1 })
+      await served.event('idle', ({ kid }) => kid === 2)
+    },
+  )
+}
 
-const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`
 for (const [protocol, served, loop, other] of [
-  ['http', fixture('apps/loops-when-told.js'), get('/loop'), get('/other')],
+  [
+    'http',
+    fixture('apps/loops-when-told.js'),
+    get('/loop'),
+    get('/other', 'Connection: close\r\n'),
+  ],
   ['tcp', fixture('handlers/loops-when-told.js'), 'loop', '/other'],
 ] as const) {
   withServer(
@@ -50,25 +61,6 @@ for (const [protocol, served, loop, other] of [
     },
   )
 }
-
-withServer(
-  'with several slots the kid is killed if even then the connection is not done',
-  {
-    ...handler('never-ends'),
-    kids: 1,
-    slots: 2,
-    connectionTimeout: 200,
-    logs: [
-      /^killed kid 1: connection timeout: .*: never ends; it was /,
-      /^kid 1 died: 1 connection lost/,
-    ],
-  },
-  async (t, served) => {
-    await served.ask()
-    t.match(await served.event('lost'), { lost: 1 })
-    await served.event('idle', ({ kid }) => kid === 2)
-  },
-)
 
 withServer(
   'a parent that is held up in the check phase kills nobody',

@@ -4,22 +4,22 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync, copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect as connectHttp2 } from 'node:http2'
-import { get, request } from 'node:https'
 import { connect as connectPlain } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
-import { type Test, test } from 'tap'
+import type { Test } from 'tap'
+import { bodyOf, jsonOf } from '../clients/http.js'
+import { type Place, placeOf, portOf } from '../clients/tcp.js'
 import { descriptorsOf, until, within } from '../harness/processes.js'
-import { fixture, handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { fixture, handler, type Served, type ServerOptions } from '../harness/served.js'
 import { noOtherUser } from './another-user.js'
 import { makeCertificate, type Pair, type Wanted } from './certificates.js'
 import { peerDirectory, without } from './peers.js'
+import { httpApp, withServerUnless } from './usual.js'
 
-const app = { handler: fixture('apps/tells-of-tls.js'), protocol: 'http', slots: 1 } as const
-const http = { ...app, kids: 1 } as const
+const http = { ...httpApp('tells-of-tls'), slots: 1 }
 
 const noOpenssl = without('openssl')
-if (noOpenssl !== false) void test('TLS', { skip: noOpenssl }, () => {})
 
 /** As many as the test has asked for. */
 type Pairs = [Pair, Pair, ...Pair[]]
@@ -31,7 +31,6 @@ function withTls(
   options: ServerOptions | ((...pairs: Pairs) => ServerOptions),
   body: (t: Test, served: Served, ...pairs: Pairs) => Promise<void>,
 ): void {
-  if (noOpenssl !== false) return
   let pairs: Pairs
   const make = (t: Test) => {
     const directory = peerDirectory(t)
@@ -40,7 +39,7 @@ function withTls(
     const others = typeof options === 'function' ? options(...pairs) : options
     return { listen: '127.0.0.1:0?tls', ...files, ...others }
   }
-  withServer(title, make, (t, served) => body(t, served, ...pairs))
+  withServerUnless(noOpenssl, title, make, (t, served) => body(t, served, ...pairs))
 }
 
 /** The same with one certificate, and with two names, so that kids read first which one is asked for. */
@@ -53,22 +52,15 @@ function withOneOrTwo(
   withTls(`with two names, ${title}`, [{}, { names: ['b.test'], kind: 'rsa' }], options, body)
 }
 
-function portOf({ server }: Served): number {
-  const [address] = server.addresses
-  if (address?.kind !== 'tcp') throw new Error('the server has no port')
-  return address.port
+/** The server for a client with these options. That trusts any certificate unless `ca` is given. */
+function securely(served: Served, options: ConnectionOptions = {}): Place {
+  const trust = { rejectUnauthorized: options.ca !== undefined, servername: 'localhost' }
+  return { ...placeOf(served), secure: true, handshake: { ...trust, ...options } }
 }
 
-/** What the app says of the connection by which it was asked. The client trusts any certificate unless `ca` is given. */
-async function ask(
-  served: Served,
-  options: ConnectionOptions = {},
-): Promise<Record<string, unknown>> {
-  const trust = { rejectUnauthorized: options.ca !== undefined, servername: 'localhost' }
-  const asked = request({ port: portOf(served), agent: false, ...trust, ...options })
-  asked.end()
-  const [response] = await within(once(asked, 'response'), 'a response')
-  return JSON.parse(await text(response))
+/** What the app says of the connection by which it was asked. */
+function ask(served: Served, options?: ConnectionOptions): Promise<Record<string, unknown>> {
+  return jsonOf(securely(served, options))
 }
 
 /** The body of an answer of HTTP/2. */
@@ -108,9 +100,7 @@ withTls(
   async (t, served, { pem }) => {
     for (let i = 0; i < 2; i++) {
       t.equal(await askByHttp2(served, pem), 'HTTP/2.0, encrypted')
-      const response = get({ port: portOf(served), agent: false, servername: 'localhost', ca: pem })
-      const [answer] = await within(once(response, 'response'), 'a response')
-      t.equal(await text(answer), 'HTTP/1.1, encrypted')
+      t.equal(await bodyOf(securely(served, { ca: pem })), 'HTTP/1.1, encrypted')
     }
     await served.until(() => served.counters.done === 4, 'the connections to end')
   },
@@ -205,9 +195,7 @@ withOneOrTwo(
   async (t, served) => {
     const client = await shake(served)
     client.end('hello')
-    let text = ''
-    for await (const piece of client.setEncoding('utf8')) text += piece
-    t.equal(text, 'heard hello')
+    t.equal(await within(text(client), 'an answer'), 'heard hello')
     await served.until(() => served.counters.done === 1)
   },
 )
@@ -230,7 +218,7 @@ withOneOrTwo(
 withTls(
   'a client resumes its session at any kid, and after a reload',
   [{}],
-  { ...app, kids: 2, pick: 'fair' },
+  { ...http, kids: 2, pick: 'fair' },
   async (t, served) => {
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
       const trust = { rejectUnauthorized: false, servername: 'localhost' }
@@ -301,46 +289,30 @@ withTls(
   async (t, served) => {
     const plain = connectPlain({ port: portOf(served), host: '127.0.0.1' })
     plain.write('PROXY TCP4 192.0.2.1 192.0.2.2 1000 443\r\n')
-    const socket = connect({ socket: plain, rejectUnauthorized: false })
-    socket.end('GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n')
-    let text = ''
-    for await (const piece of socket.setEncoding('utf8')) text += piece
-    t.match(text, /"remoteAddress":"192\.0\.2\.1"/)
+    t.match(await ask(served, { socket: plain }), { remoteAddress: '192.0.2.1' })
   },
 )
 
-/** Clients with a certificate that the server's own one has signed, with another, and with none. */
-function knocks(t: Test, served: Served, by: Pair) {
-  const as = (name: string, more: Wanted) => {
-    const { key, pem } = makeCertificate(peerDirectory(t), { names: [name], ...more })
-    return () => ask(served, { cert: pem, key: readFileSync(key) })
-  }
-  return { none: () => ask(served), known: as('known', { by }), stranger: as('stranger', {}) }
+for (const [tlsClients, none, stranger] of [
+  ['ask', { authorized: false }, { authorized: false, client: 'stranger' }],
+  ['require', { isRefused: true }, { isRefused: true }],
+] as const) {
+  withTls(
+    `with tlsClients ${tlsClients}, who has a good certificate is told from who has another or none`,
+    [{}],
+    ({ cert }) => ({ ...http, tlsClients, tlsCa: cert }),
+    async (t, served, by) => {
+      const knock = (options = {}) => ask(served, options).catch(() => ({ isRefused: true }))
+      const as = (wanted: Wanted) => {
+        const { key, pem } = makeCertificate(peerDirectory(t), wanted)
+        return knock({ cert: pem, key: readFileSync(key) })
+      }
+      t.match(await knock(), none)
+      t.match(await as({ names: ['stranger'] }), stranger)
+      t.match(await as({ names: ['known'], by }), { authorized: true, client: 'known' })
+    },
+  )
 }
-
-withTls(
-  'clients are asked for a certificate, and the app hears whether it is good',
-  [{}],
-  ({ cert }) => ({ ...http, tlsClients: 'ask', tlsCa: cert }),
-  async (t, served, pair) => {
-    const { none, known, stranger } = knocks(t, served, pair)
-    t.match(await none(), { authorized: false })
-    t.match(await stranger(), { authorized: false, client: 'stranger' })
-    t.match(await known(), { authorized: true, client: 'known' })
-  },
-)
-
-withTls(
-  'clients without a good certificate are refused',
-  [{}],
-  ({ cert }) => ({ ...http, tlsClients: 'require', tlsCa: cert }),
-  async (t, served, pair) => {
-    const { none, known, stranger } = knocks(t, served, pair)
-    t.match(await known(), { authorized: true, client: 'known' })
-    await t.rejects(none())
-    await t.rejects(stranger())
-  },
-)
 
 /** A private key that needs a passphrase. */
 const lockedKey = generateKeyPairSync('ec', {

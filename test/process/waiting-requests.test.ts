@@ -1,40 +1,43 @@
 /** Requests that wait in their kid for its slot: nobody waits behind a busy kid for long while another is idle. */
 
-import type { Client } from '../clients/tcp.js'
-import { get } from '../features/http/serving.js'
-import { fixture, type Served, withServer } from '../harness/served.js'
+import type { Test } from 'tap'
+import { type Answer, ask, Connection } from '../clients/http.js'
+import { within } from '../harness/processes.js'
+import { type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { httpApp, isIdle } from './usual.js'
 
 const app = {
-  handler: fixture('apps/takes-its-time.js'),
-  protocol: 'http',
+  ...httpApp('takes-its-time'),
   keepAliveTimeout: '1m',
   mayLog: [/^overload /],
 } as const
 
-/** A kept connection that has asked for `path`, and the kid that has it. */
-async function keep(served: Served, path: string): Promise<{ client: Client; kid: number }> {
-  const client = served.client({ send: get(path) })
-  await client.heard(/ by kid \d\.$/)
-  return { client, kid: Number(/by kid (\d)/.exec(await client.answered)?.[1]) }
-}
-
-/** Two kept connections of the same kid, which have asked for something. */
-async function keepTwo(served: Served): Promise<{ first: Client; second: Client; kid: number }> {
-  const clients = new Map<number, Client>()
-  for (let tries = 0; tries < 8; tries++) {
-    const { client, kid } = await keep(served, '/first')
-    const first = clients.get(kid)
-    if (first !== undefined) {
-      await served.until(() => areIdle(served), 'all to be parked')
-      return { first, second: client, kid }
+/** A test with two kept connections of the same kid, which have asked for something. */
+function withTwo(
+  title: string,
+  options: ServerOptions,
+  body: (
+    t: Test,
+    served: Served,
+    two: { first: Connection; second: Connection; kid: number },
+  ) => Promise<void>,
+): void {
+  withServer(title, { ...app, ...options }, async (t, served) => {
+    const byKid = new Map<number, Connection>()
+    for (;;) {
+      const second = new Connection(served)
+      const kid = Number(/by kid (\d)/.exec((await second.ask('/first')).text)?.[1])
+      const first = byKid.get(kid)
+      if (first === undefined) {
+        byKid.set(kid, second)
+        continue
+      }
+      await served.until(() => isIdle(served), 'all to be parked')
+      await body(t, served, { first, second, kid })
+      for (const each of [second, ...byKid.values()]) await each.leave()
+      return
     }
-    clients.set(kid, client)
-  }
-  throw new Error('no kid has two connections')
-}
-
-function areIdle({ server }: Served): boolean {
-  return server.status().kids.every(({ state, held }) => state === 'idle' && held === 0)
+  })
 }
 
 /** The lines `serves PATH` of the log, by kid. */
@@ -42,106 +45,89 @@ function serves({ log }: Served, path: string): number[] {
   return log.filter(({ msg }) => msg === `serves ${path}`).map(({ kid }) => kid as number)
 }
 
-const last = (path: string, kid: number | string) =>
-  new RegExp(`Connection: close\r\n(?:(?!HTTP/).)*${path} by kid ${kid}\\.$`, 's')
-const kept = (path: string, kid: number) =>
-  new RegExp(`Connection: keep-alive\r\n(?:(?!HTTP/).)*${path} by kid ${kid}\\.$`, 's')
+/** What a kid answers, and what it says of the connection: `close` or `keep-alive`. */
+function answer(path: string, kid: number, connection: string | RegExp = /./) {
+  return { text: `${path} by kid ${kid}.`, headers: { connection }, failed: undefined }
+}
+
+/** Asks for something long, and on the other connection while that is served. Gives both answers. */
+async function oneBehind(
+  served: Served,
+  first: Connection,
+  second: Connection,
+  long: string,
+  waits: string,
+) {
+  const before = first.ask(long)
+  await served.logged(new RegExp(`^serves ${long}$`))
+  return Promise.all([before, second.ask(waits)])
+}
 
 for (const how of ['slow', 'block']) {
-  withServer(
+  withTwo(
     `a request that waits behind one that ${how === 'slow' ? 'takes long' : 'blocks, as others before it,'} is the last of its connection while another kid is idle`,
-    { ...app, kids: 2 },
-    async (t, served) => {
-      const { first, second, kid } = await keepTwo(served)
-      /** Whether a request that waits is answered as the last one. */
-      const isLast = async (turn: number): Promise<boolean> => {
-        const [long, waits] = [`/${how}/400/${turn}`, `/waits/${turn}`]
-        first.say(get(long))
-        await served.logged(new RegExp(`^serves ${long}$`))
-        second.say(get(waits))
-        const answer = await Promise.race([
-          second.heard(last(waits, kid)).then(() => true),
-          second.heard(kept(waits, kid)).then(() => false),
-        ])
-        await first.heard(new RegExp(`${long} by kid ${kid}\\.$`))
-        return answer
-      }
+    { kids: 2 },
+    async (t, served, { first, second, kid }) => {
       // A kid that blocks hears nothing. It asks whether others have room after a request has waited: the next is told. On a
       // slow machine, a request may also come too late to wait.
-      const turns = 20
-      let told = false
-      for (let turn = 1; turn <= turns && !told; turn++) told = await isLast(turn)
-      t.ok(told, 'it is told to come again')
-      if (!told) return
-      await second.outcome
+      for (let turn = 1; turn <= 20 && second.isKept; turn++) {
+        const [long, waits] = [`/${how}/400/${turn}`, `/waits/${turn}`]
+        t.match(await oneBehind(served, first, second, long, waits), [
+          answer(long, kid),
+          answer(waits, kid),
+        ])
+      }
+      if (!t.notOk(second.isKept, 'it is told to come again')) return
+      await within(second.closed, 'its connection to end')
       // Whoever comes again while that kid is busy gets the other.
-      await served.until(() => areIdle(served), 'both to be idle')
-      first.say(get(`/${how}/2000`))
+      await served.until(() => isIdle(served), 'both to be idle')
+      const long = first.ask(`/${how}/2000`)
       await served.logged(new RegExp(`^serves /${how}/2000$`))
-      const again = served.client({ send: get('/again') })
-      await again.heard(kept('/again', 3 - kid))
-      await first.heard(new RegExp(`/${how}/2000 by kid ${kid}\\.$`))
+      const kept = { path: '/again', headers: { Connection: 'keep-alive' } }
+      t.match(await ask(served, kept), answer('/again', 3 - kid, 'keep-alive'))
+      t.match(await long, answer(`/${how}/2000`, kid))
     },
   )
 }
 
-withServer(
+withTwo(
   'a client near by whose requests often wait for a moment is sent to another kid',
-  { ...app, kids: 2 },
-  async (t, served) => {
-    const { first, second, kid } = await keepTwo(served)
-    let isOver = false
-    const end = () => {
-      isOver = true
-    }
-    for (const client of [first, second]) {
-      client.heard(/\r\nConnection: close\r\n/).then(end, () => {})
-    }
+  { kids: 2 },
+  async (t, served, { first, second, kid }) => {
+    let answers: Answer[] = []
+    const isOver = () => answers.some(({ headers }) => headers.connection === 'close')
     // In its first 5 s a kid ends none.
-    const turns = 300
-    for (let turn = 1; turn <= turns && !isOver; turn++) {
+    for (let turn = 1; turn <= 300 && !isOver(); turn++) {
       const [long, waits] = [`/block/40/${turn}`, `/waits/${turn}`]
-      first.say(get(long))
-      await served.logged(new RegExp(`^serves ${long}$`))
-      second.say(get(waits))
-      await first.heard(new RegExp(`${long} by kid ${kid}\\.$`))
-      await second.heard(new RegExp(`${waits} by kid ${kid}\\.$`))
+      answers = await oneBehind(served, first, second, long, waits)
+      t.match(answers, [answer(long, kid), answer(waits, kid)])
     }
-    t.ok(isOver, 'one of its connections has ended')
+    t.ok(isOver(), 'one of its connections has ended')
   },
 )
 
-withServer(
+withTwo(
   'where no other kid is idle, a request that has waited keeps its connection',
-  { ...app, kids: 1 },
-  async (t, served) => {
-    const { first, second } = await keepTwo(served)
-    first.say(get('/slow/300'))
-    await served.logged(/^serves \/slow\/300$/)
-    second.say(get('/waits'))
+  { kids: 1 },
+  async (t, served, { first, second }) => {
+    const both = oneBehind(served, first, second, '/slow/300', '/waits')
     await served.until(() => served.server.status().kids[0]?.waiting === 1, 'it to wait')
     t.strictSame(serves(served, '/waits'), [], 'the app has no more requests than there are slots')
-    await second.heard(kept('/waits', 1))
-    await first.heard(kept('/slow/300', 1))
+    t.match(await both, [answer('/slow/300', 1, 'keep-alive'), answer('/waits', 1, 'keep-alive')])
     await served.counts(t, { accepted: 2, done: 0 })
   },
 )
 
-withServer(
+withTwo(
   'after shedAfter a request that waits in its kid is answered with 503, and the app does not see it',
-  { ...app, kids: 1, shedAfter: 300 },
-  async (t, served) => {
-    const { first, second } = await keepTwo(served)
-    first.say(get('/slow/1000'))
-    await served.logged(/^serves \/slow\/1000$/)
-    const begun = performance.now()
-    second.say(get('/waits'))
-    const { result, text } = await second.outcome
-    const waited = performance.now() - begun
-    t.equal(result, 'ok')
-    t.match(text, /HTTP\/1\.1 503 Service Unavailable\r\n(?:(?!HTTP\/).)*Connection: close\r\n/s)
+  { kids: 1, shedAfter: 300 },
+  async (t, served, { first, second }) => {
+    const [long, shed] = await oneBehind(served, first, second, '/slow/1000', '/waits')
+    t.match(shed, { status: 503, headers: { connection: 'close' }, failed: undefined })
+    const waited = shed.endedAt - shed.askedAt
     t.ok(waited > 280, `after ${waited.toFixed()} ms`)
-    await first.heard(kept('/slow/1000', 1))
+    await within(second.closed, 'its connection to end')
+    t.match(long, answer('/slow/1000', 1, 'keep-alive'))
     t.strictSame(serves(served, '/waits'), [])
     await served.counts(t, { lost: 0, kills: {} })
   },

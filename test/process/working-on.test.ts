@@ -2,12 +2,14 @@
 
 import { connect, constants } from 'node:http2'
 import { text } from 'node:stream/consumers'
+import { bodyOf, Connection } from '../clients/http.js'
 import { get, post } from '../features/http/serving.js'
 import { fairNow } from '../harness/fair-time.js'
 import { within } from '../harness/processes.js'
 import { fixture, withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
 
-const app = { handler: fixture('apps/works-on.js'), protocol: 'http', kids: 1 } as const
+const app = { ...httpApp('works-on'), mayLog: [/^overload /] }
 
 const { NGHTTP2_CANCEL: cancelled } = constants
 
@@ -16,22 +18,17 @@ const soon = 5_000
 
 withServer(
   'with one slot, no request begins beside one whose client has gone',
-  { ...app, mayLog: [/^overload /] },
+  app,
   async (t, served) => {
     for (const way of [
       ...['promise', 'promise-without-an-end'],
       ...['callback', 'callback-that-has-begun', 'callback-with-a-log'],
     ]) {
-      const client = served.client({ send: get(`/${way}`) })
+      const client = new Connection(served)
+      void client.ask(`/${way}`)
       await served.logged(new RegExp(`^begins /${way}$`))
-      client.socket.resetAndDestroy()
-      t.match(
-        await served.ask({ send: get('/', 'Connection: close\r\n') }),
-        {
-          text: /beside 0$/,
-        },
-        way,
-      )
+      await client.leave('reset')
+      t.equal(await bodyOf(served), 'beside 0', way)
     }
     await served.until(() => served.server.status().kids[0]?.held === 0, 'the slot to be free')
     await served.counts(t, { accepted: 10, done: 10, cut: 0, lost: 0 })
@@ -40,7 +37,7 @@ withServer(
 
 withServer(
   'an app that stops without ending its response gives the slot back soon',
-  { ...app, mayLog: [/^overload /] },
+  app,
   async (t, served) => {
     for (const way of [
       ...['events', 'pipe', 'gone', 'drain', 'destroys', 'destroys-its-socket'],
@@ -52,15 +49,14 @@ withServer(
       await served.logged(new RegExp(`^begins /${way}$`))
       if (way.startsWith('destroys')) await client.outcome
       else client.socket.resetAndDestroy()
-      const asks = { send: get('/', 'Connection: close\r\n'), timeout: soon }
-      t.match((await served.ask(asks)).text, /beside 0$/, way)
+      t.equal(await bodyOf(served, { path: '/', timeout: soon }), 'beside 0', way)
     }
   },
 )
 
 withServer(
   'HTTP/2: the same is true of a stream that its client resets, and of a connection that ends',
-  { ...app, handler: fixture('apps/works-on-http2.js'), mayLog: [/^overload /] },
+  { ...app, handler: fixture('apps/works-on-http2.js') },
   async (t, served) => {
     const other = connect(served.server.url)
     const ask = () => within(text(other.request({ ':path': '/' })), 'an answer')
@@ -84,13 +80,12 @@ withServer(
 for (const slots of [1, 2]) {
   withServer(
     `with ${slots === 1 ? 'one slot' : 'two slots'}, nobody is killed for a client that went before connectionTimeout`,
-    { ...app, slots, connectionTimeout: 1_000, mayLog: [/^overload /] },
+    { ...app, slots, connectionTimeout: 1_000 },
     async (t, served) => {
       const clients = Array.from({ length: slots }, () => served.client({ send: get('/never') }))
       await served.logged(/^begins \/never$/, slots)
       for (const { socket } of clients) socket.resetAndDestroy()
-      const { text } = await served.ask({ send: get('/', 'Connection: close\r\n') })
-      t.match(text, new RegExp(`beside ${slots}$`), 'it has had its time')
+      t.equal(await bodyOf(served), `beside ${slots}`, 'it has had its time')
       await served.until(() => served.counters.held === 0)
       await served.counts(t, { done: slots + 1, cut: 0, lost: 0, kills: {} })
     },

@@ -2,25 +2,16 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
-import type { SocketAddress } from 'preforkd'
 import { test } from 'tap'
 import { Client } from '../../clients/tcp.js'
 import { descriptorsOf, within } from '../../harness/processes.js'
 import { handler, type Served, socketPath, withServer } from '../../harness/served.js'
-import { ask, askUntil, Subscription } from './asking.js'
+import { adminAt, ask, askUntil, Subscription } from './asking.js'
 import { faultsOf, hasPromtool } from './promtool.js'
-
-/** Where one of the addresses is, as the log says. */
-async function placeOf(served: Served, what: 'status' | 'agent'): Promise<SocketAddress> {
-  const { msg } = await served.logged(new RegExp(`^${what} at `))
-  const port = Number(/:(\d+)$/.exec(msg)?.[1])
-  return { kind: 'tcp', name: '', host: '127.0.0.1', port }
-}
 
 /** What a balancer hears. */
 async function agentOf(served: Served): Promise<string> {
-  const address = await placeOf(served, 'agent')
-  return (await new Client(address).outcome).text
+  return (await new Client(await adminAt(served, 'agent')).outcome).text
 }
 
 let control = ''
@@ -42,7 +33,7 @@ withServer(
     }
   },
   async (t, served) => {
-    const status = await placeOf(served, 'status')
+    const status = await adminAt(served, 'status')
     const client = served.client()
     const pid = Number(await client.answered)
 
@@ -114,10 +105,10 @@ withServer(
       'known.example',
       'Known.Example:80',
     ]) {
-      t.equal((await ask(status, '/kids', { headers: { host } })).status, 200, host)
+      t.equal((await ask(status, '/kids', { headers: { Host: host } })).status, 200, host)
     }
     for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.evil.example']) {
-      t.equal((await ask(status, '/kids', { headers: { host } })).status, 421, host)
+      t.equal((await ask(status, '/kids', { headers: { Host: host } })).status, 421, host)
     }
     t.equal((await ask(status, '/options')).status, 403)
     t.equal((await ask(status, '/stop', { method: 'POST' })).status, 404)

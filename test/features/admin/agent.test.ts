@@ -4,16 +4,12 @@ import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { test } from 'tap'
+import { portOf } from '../../clients/tcp.js'
 import { signal, until } from '../../harness/processes.js'
-import { handler, type Served, withServer } from '../../harness/served.js'
+import { handler, withServer } from '../../harness/served.js'
 import { peerDirectory, startPeer, without } from '../../process/peers.js'
-
-/** Where the addresses of a server lead, as its log says. */
-async function portOf(served: Served, what: string): Promise<number> {
-  const { msg } = await served.logged(new RegExp(`^${what} at `))
-  return Number(/:(\d+)$/.exec(msg)?.[1])
-}
+import { withServerUnless } from '../../process/usual.js'
+import { adminAt } from './asking.js'
 
 /** Status and weight of the server `s`, as HAProxy has them now. */
 async function seenBy(stats: string): Promise<string> {
@@ -39,7 +35,7 @@ withServer(
     logs: [/^kid \d died: 1 connection lost/, /^kid \d ended by SIGKILL/],
   },
   async (t, served) => {
-    const port = await portOf(served, 'agent')
+    const port = await adminAt(served, 'agent')
     t.equal(await shareOf(port), 100)
     const client = served.client()
     await until(async () => (await shareOf(port)) <= 90, 'a share of 90 % at most')
@@ -48,21 +44,18 @@ withServer(
   },
 )
 
-const skip = without('haproxy')
-if (skip !== false) void test('behind HAProxy', { skip }, async () => {})
-else {
-  withServer(
-    'HAProxy takes load away from a server as it fills up, and drains one that stops',
-    { ...handler('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
-    async (t, served) => {
-      const directory = peerDirectory(t)
-      const stats = join(directory, 'stats')
-      const file = join(directory, 'haproxy.cfg')
-      const { port } = served.server.addresses[0] as { port: number }
-      const agent = `agent-check agent-addr 127.0.0.1 agent-port ${await portOf(served, 'agent')}`
-      writeFileSync(
-        file,
-        `global
+withServerUnless(
+  without('haproxy'),
+  'HAProxy takes load away from a server as it fills up, and drains one that stops',
+  { ...handler('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
+  async (t, served) => {
+    const directory = peerDirectory(t)
+    const stats = join(directory, 'stats')
+    const file = join(directory, 'haproxy.cfg')
+    const agent = `agent-check agent-addr 127.0.0.1 agent-port ${await adminAt(served, 'agent')}`
+    writeFileSync(
+      file,
+      `global
   stats socket ${stats}
 defaults
   mode tcp
@@ -70,25 +63,24 @@ defaults
   timeout client 10s
   timeout server 10s
 backend b
-  server s 127.0.0.1:${port} weight 100 ${agent} agent-inter 50ms
+  server s 127.0.0.1:${portOf(served)} weight 100 ${agent} agent-inter 50ms
 `,
-      )
-      const { stop } = startPeer(t, 'haproxy', ['-db', '-f', file])
-      const becomes = async (wanted: RegExp) => {
-        const isSo = async () => wanted.test(await seenBy(stats).catch(() => ''))
-        await until(isSo, `HAProxy to see ${wanted}`)
-      }
-      await becomes(/^no check 100$/)
-      const clients = Array.from({ length: 4 }, () => served.client())
-      for (const client of clients) await client.answered
-      await becomes(/^no check [1-8]\d$/)
-      await clients.pop()?.drop()
-      await becomes(/^no check 100$/)
-      const stopped = served.server.stop()
-      await becomes(/^DRAIN \(agent\) /)
-      for (const client of clients) await client.drop()
-      await stopped
-      await stop()
-    },
-  )
-}
+    )
+    const { stop } = startPeer(t, 'haproxy', ['-db', '-f', file])
+    const becomes = async (wanted: RegExp) => {
+      const isSo = async () => wanted.test(await seenBy(stats).catch(() => ''))
+      await until(isSo, `HAProxy to see ${wanted}`)
+    }
+    await becomes(/^no check 100$/)
+    const clients = Array.from({ length: 4 }, () => served.client())
+    for (const client of clients) await client.answered
+    await becomes(/^no check [1-8]\d$/)
+    await clients.pop()?.drop()
+    await becomes(/^no check 100$/)
+    const stopped = served.server.stop()
+    await becomes(/^DRAIN \(agent\) /)
+    for (const client of clients) await client.drop()
+    await stopped
+    await stop()
+  },
+)

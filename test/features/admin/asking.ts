@@ -1,83 +1,45 @@
 /** Asks the admin interface of a server, as `curl` does. */
 
-import { type IncomingMessage, request } from 'node:http'
-import type { SocketAddress } from 'preforkd'
-import { within } from '../../harness/processes.js'
+import { type Answer, ask as askOnce, Connection, type Request } from '../../clients/http.js'
+import type { Where } from '../../clients/tcp.js'
+import { until } from '../../harness/processes.js'
+import type { Served } from '../../harness/served.js'
 
 /** A whole answer. */
-export interface Answered {
-  readonly status: number
-  readonly headers: IncomingMessage['headers']
-  readonly text: string
+export interface Answered extends Answer {
   // biome-ignore lint/suspicious/noExplicitAny: a test says what it expects of the answer
   readonly json: any
 }
 
-export interface Question {
-  readonly method?: 'GET' | 'POST' | 'HEAD' | 'PUT'
-  readonly headers?: Record<string, string>
-  readonly body?: string
-}
+export type Question = Omit<Request, 'path'>
 
-/** Where to ask: the path of a socket, or an address. */
-export type Place = string | SocketAddress
-
-function begin(place: Place, path: string, { method, headers, body }: Question) {
-  const where =
-    typeof place === 'string'
-      ? { socketPath: place }
-      : place.kind === 'unix'
-        ? { socketPath: place.path }
-        : { host: place.host, port: place.port }
-  const asking = request({ ...where, path, method: method ?? 'GET', headers, agent: false })
-  asking.end(body)
-  return asking
+/** The port of one of the addresses for others, as the log says. */
+export async function adminAt(served: Served, what: 'status' | 'agent'): Promise<number> {
+  const { msg } = await served.logged(new RegExp(`^${what} at `))
+  return Number(/:(\d+)$/.exec(msg)?.[1])
 }
 
 /** Asks, and waits for the whole answer. Rejects if the connection ends without one. */
-export function ask(place: Place, path: string, question: Question = {}): Promise<Answered> {
-  const answered = new Promise<Answered>((resolve, reject) => {
-    const asking = begin(place, path, question)
-    asking.once('error', reject)
-    asking.once('response', (response) => {
-      let text = ''
-      response.setEncoding('utf8').on('data', (part: string) => {
-        text += part
-      })
-      response.once('error', reject)
-      response.once('end', () => {
-        const isJson = response.headers['content-type'] === 'application/json'
-        const { statusCode: status = 0, headers } = response
-        resolve({
-          status,
-          headers,
-          text,
-          json: isJson && text !== '' ? JSON.parse(text) : undefined,
-        })
-      })
-    })
-  })
-  return within(answered, `an answer to ${path}`)
+export async function ask(where: Where, path: string, question: Question = {}): Promise<Answered> {
+  const answer = await askOnce(where, { path, mostText: 2 ** 28, ...question })
+  const { failed, headers, text } = answer
+  if (failed !== undefined) throw new Error(`no answer to ${path}: ${failed}`)
+  const isJson = headers['content-type'] === 'application/json' && text !== ''
+  return { ...answer, json: isJson ? JSON.parse(text) : undefined }
 }
 
 /** Asks again and again until the answer is good. */
-export function askUntil(
-  place: Place,
+export async function askUntil(
+  where: Where,
   path: string,
-  // biome-ignore lint/suspicious/noExplicitAny: as above
-  isGood: (json: any) => boolean,
+  isGood: (json: Answered['json']) => boolean,
 ): Promise<Answered['json']> {
-  let given = false
-  const again = async (): Promise<Answered['json']> => {
-    for (;;) {
-      const { json } = await ask(place, path)
-      if (isGood(json) || given) return json
-      await new Promise((resolve) => setTimeout(resolve, 20))
-    }
-  }
-  return within(again(), `a good answer to ${path}`).finally(() => {
-    given = true
-  })
+  let json: unknown
+  await until(async () => {
+    json = (await ask(where, path)).json
+    return isGood(json)
+  }, `a good answer to ${path}`)
+  return json
 }
 
 /** An event as a subscriber gets it. */
@@ -94,52 +56,38 @@ export class Subscription {
   readonly ended: Promise<void>
   /** Its content type, once it has begun. */
   type: string | undefined
-  readonly #asking: ReturnType<typeof begin>
+  readonly #connection: Connection
   #text = ''
-  #check: () => void = () => {}
 
-  constructor(place: Place, path = '/events', question: Question = {}) {
-    this.#asking = begin(place, path, question)
-    this.#asking.on('error', () => {})
-    this.ended = new Promise((resolve) => this.#asking.once('close', () => resolve()))
-    this.#asking.once('response', (response) => {
-      this.type = response.headers['content-type']
-      response.setEncoding('utf8').on('data', (part: string) => this.#hear(part))
-      response.on('error', () => {})
+  constructor(where: Where, path = '/events', question: Question = {}) {
+    this.#connection = new Connection(where)
+    const answer = this.#connection.ask({
+      ...{ path, timeout: Number.POSITIVE_INFINITY, ...question },
+      begun: (headers) => {
+        this.type = headers['content-type']
+      },
+      taking: (part) => void this.#hear(String(part)),
     })
+    this.ended = answer.then(() => this.close())
   }
 
   /** Settles when such an event has come; those that came before count. */
-  event(kind: string, matches: (event: Heard) => boolean = () => true): Promise<Heard> {
-    const find = () => this.heard.find((event) => event.kind === kind && matches(event))
-    const come = new Promise<Heard>((resolve) => {
-      const check = () => {
-        const found = find()
-        if (found !== undefined) resolve(found)
-      }
-      const before = this.#check
-      this.#check = () => {
-        before()
-        check()
-      }
-      check()
-    })
-    return within(come, `an event ${kind}`)
+  async event(kind: string): Promise<Heard> {
+    const find = () => this.heard.find((event) => event.kind === kind)
+    await until(() => find() !== undefined, `an event ${kind}`)
+    return find() as Heard
   }
 
   close(): Promise<void> {
-    this.#asking.destroy()
-    return this.ended
+    return this.#connection.leave()
   }
 
   #hear(part: string): void {
-    this.#text += part
-    const messages = this.#text.split('\n\n')
+    const messages = (this.#text + part).split('\n\n')
     this.#text = messages.pop() ?? ''
     for (const message of messages) {
       const data = /^data: (.*)$/m.exec(message)?.[1]
       if (data !== undefined) this.heard.push(JSON.parse(data))
     }
-    this.#check()
   }
 }

@@ -1,9 +1,8 @@
 /** The metrics of a handler on the server's page: those of all kids, whether they live, are held up, or have gone. */
 
-import { once } from 'node:events'
-import { get } from 'node:http'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { bodyOf } from '../../clients/http.js'
 import { signal, until } from '../../harness/processes.js'
 import { fixture, socketPath, withServer } from '../../harness/served.js'
 import { ask } from './asking.js'
@@ -20,11 +19,6 @@ withServer(
   }),
   async (t, served) => {
     const { server } = served
-    const { port } = server.address as { port: number }
-    const request = async () => {
-      const [response] = await once(get({ port, agent: false }), 'response')
-      await once(response.resume(), 'end')
-    }
     let last = 0
     /** Settles once the page shows so many requests, and so many kids that were late. */
     const shows = (requests: number, late: number) => {
@@ -38,7 +32,7 @@ withServer(
       }
       return until(isSo, `a page with ${requests} requests and ${late} late kids`)
     }
-    for (let i = 0; i < 3; i++) await request()
+    for (let i = 0; i < 3; i++) await bodyOf(served)
     await shows(3, 0)
     t.match(page, /^preforkd_messages_total{way="from kids"} [1-9]/m)
 
@@ -49,10 +43,10 @@ withServer(
     await shows(3, 0)
 
     t.comment('so do those that have gone')
-    await request()
+    await bodyOf(served)
     await server.reload()
     await served.event('gone', () => true, 2)
-    await request()
+    await bodyOf(served)
     await shows(5, 0)
     for (const pid of served.living) await signal(pid, 'SIGKILL')
     await served.event('idle', ({ kid }) => kid === 6)
@@ -70,12 +64,7 @@ withServer(
   }),
   async (t, served) => {
     const { server } = served
-    const { port } = server.address as { port: number }
-    const order = async () => {
-      const [response] = await once(get({ port, agent: false }), 'response')
-      await once(response.resume(), 'end')
-    }
-    for (let i = 0; i < 6; i++) await order()
+    for (let i = 0; i < 6; i++) await bodyOf(served)
     let text = ''
     // Kids that are held up are late.
     await until(async () => {
@@ -83,7 +72,7 @@ withServer(
       return /^preforkd_metrics_late_kids 0$/m.test(text)
     }, 'all kids to answer')
     t.match(text, /^shop_orders(\{\})? 6$/m)
-    await order()
+    await bodyOf(served)
     const gone = [1, 2, 3].map((number) => served.event('gone', ({ kid }) => kid === number))
     await server.reload()
     await Promise.all(gone)

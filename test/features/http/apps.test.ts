@@ -8,6 +8,7 @@ import t from 'tap'
 import { kidOf } from '../../../src/features/http/index.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
 import { http, prepareHttp } from '../../../src/features/http/server/http-service.js'
+import { ask, bodyOf } from '../../clients/http.js'
 import { until, within } from '../../harness/processes.js'
 import { fixture } from '../../harness/served.js'
 import { get, Serving, serve } from './serving.js'
@@ -122,8 +123,7 @@ for (const name of ['express', 'fastify', 'koa', 'hono']) {
     const service = await prepare(await import(from), from)
     await service.ready()
     const serving = await Serving.start(t, service.handler)
-    const { text } = await serving.ask(get('/', 'Connection: close\r\n'))
-    t.match(text, new RegExp(`^HTTP/1\\.1 200 OK\r\n.*${name} of kid 7$`, 's'))
+    t.equal(await bodyOf(serving.port), `${name} of kid 7`)
   })
 }
 
@@ -140,11 +140,10 @@ t.test('a server keeps its listeners, those that are added later, and its own wa
     server.emit('request', req, res)
   })
   const serving = await serve(t, server)
-  const { text } = await serving.ask(get('/', 'Connection: close\r\nExpect: 100-continue\r\n'))
-  t.match(text, /server$/)
+  t.equal(await bodyOf(serving.port, { path: '/', headers: { Expect: '100-continue' } }), 'server')
   t.strictSame(seen, ['connection', 'continue of kid 7', 'first', 'second'])
   server.on('request', () => void seen.push('third'))
-  await serving.ask(get('/', 'Connection: close\r\n'))
+  await bodyOf(serving.port)
   t.strictSame(seen.slice(4), ['connection', 'first', 'second', 'third'])
   t.throws(() => kidOf({ socket: serving.client().socket }), {
     message: /not come by a connection/,
@@ -160,8 +159,8 @@ t.test('what an app throws costs its request, not the kid', async (t) => {
   const rejecter = async (req: IncomingMessage, res: ServerResponse) => thrower(req, res)
   for (const failing of [thrower, rejecter, createServer(thrower)]) {
     const serving = await serve(t, failing)
-    const { text } = await serving.ask(get('/', 'Connection: close\r\n'))
-    t.match(text, /^HTTP\/1\.1 500 .*Content-Length: 22\r\n.*Internal Server Error\n$/s)
+    const failure = { status: 500, size: 22, text: 'Internal Server Error\n', failed: undefined }
+    t.match(await ask(serving.port), failure)
     const begun = await serving.ask(get('/begun'))
     t.not(begun.result, 'timeout', 'what has begun is cut off')
     t.match(begun.text, /^(HTTP\/1\.1 200 .*be)?$/s)
@@ -176,7 +175,7 @@ t.test('what an app throws costs its request, not the kid', async (t) => {
 t.test('an app may add, swap and remove its listeners while it is served', async (t) => {
   const server = createServer(app)
   const serving = await serve(t, server, {}, { slots: 1 })
-  t.match((await serving.ask(get('/', 'Connection: close\r\n'))).text, /app$/)
+  t.match(await bodyOf(serving.port), /app$/)
   // As tools do that replace a module in place, and as libraries do that put themselves in front.
   const before = server.listeners('request')
   server.removeAllListeners('request')
@@ -184,9 +183,9 @@ t.test('an app may add, swap and remove its listeners while it is served', async
     res.end(`another, in ${serving.book.working} slot, was ${before.length}`)
   }
   server.on('request', next)
-  t.match((await serving.ask(get('/', 'Connection: close\r\n'))).text, /another, in 1 slot, was 1$/)
+  t.match(await bodyOf(serving.port), /another, in 1 slot, was 1$/)
   server.off('request', next)
-  t.match((await serving.ask(get('/', 'Connection: close\r\n'))).text, /^HTTP\/1.1 404/)
+  t.match(await ask(serving.port), { status: 404 })
 })
 
 t.test(
@@ -203,11 +202,13 @@ t.test(
     }
     trace('before')
     const serving = await serve(t, server, {}, { slots: 1 })
-    const text = async (path: string) =>
-      (await serving.ask(get(path, 'Connection: close\r\n'))).text
-    t.match(await text('/1'), /traced: before\/1$/, 'in the call that the app is in')
+    t.match(
+      await bodyOf(serving.port, '/1'),
+      /traced: before\/1$/,
+      'in the call that the app is in',
+    )
     trace('after')
-    t.match(await text('/2'), /traced: before\/1,after\/2,before\/2$/)
+    t.match(await bodyOf(serving.port, '/2'), /traced: before\/1,after\/2,before\/2$/)
   },
 )
 
@@ -218,7 +219,7 @@ t.test('what a program emits itself reaches its listeners', async (t) => {
     res.end?.()
   })
   server.on('session', (name) => void seen.push(name))
-  await (await serve(t, server)).ask(get('/outside', 'Connection: close\r\n'))
+  await bodyOf((await serve(t, server)).port, '/outside')
   // As tools do that ask an app without a connection.
   server.emit('request', { url: '/inside' } as IncomingMessage, {} as ServerResponse)
   server.emit('session', 'a session of its own')

@@ -125,7 +125,6 @@ t.test('a client that goes while its request waits is forgotten', async (t) => {
 })
 
 t.test('a request that was refused while it waited is not executed', async (t) => {
-  const { createServer } = await import('node:http')
   const { app, late, paths } = newApp()
   const server = createServer(app)
   // As Node.js's own documentation has it.

@@ -7,6 +7,7 @@ import t from 'tap'
 import { beatOf, httpLimits } from '../../../src/features/http/limits/limits.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import { leastRate, requestLimits } from '../../../src/options/request-limits.js'
+import { bodyOf } from '../../clients/http.js'
 import { pass, until, within } from '../../harness/processes.js'
 import { get, post, serve } from './serving.js'
 
@@ -55,13 +56,13 @@ t.test('a slow app is not taken for a slow client', async (t) => {
   }
   const limits = { headersTimeout: 1_000, requestTimeout: 1_000, sendTimeout: 1_000 }
   const serving = await serve(t, app, limits)
-  const whole = serving.ask(get('/', 'Connection: close\r\n'))
+  const whole = bodyOf(serving.port)
   const half = serving.client(post(8, 'four'))
   await reading
   // Longer than a beat, so that it is looked at, and shorter than the limit.
   await pass(350)
   half.say('four')
-  t.match((await whole).text, /200 OK.*done$/s)
+  t.equal(await whole, 'done')
   await half.heard(/200 OK.*done$/s)
 })
 

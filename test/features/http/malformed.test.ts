@@ -2,8 +2,9 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import t from 'tap'
+import { bodyOf } from '../../clients/http.js'
 import { chunked, malformed } from './malformed.js'
-import { get, serve } from './serving.js'
+import { serve } from './serving.js'
 
 for (const [when, app] of Object.entries({
   'after the body': (request: IncomingMessage, response: ServerResponse) =>
@@ -21,7 +22,7 @@ for (const [when, app] of Object.entries({
         statuses[0] === 200 && when === 'before the body' && /chunk|coding|trailer/i.test(name)
       t.strictSame(statuses, status === 0 ? [] : [isBody ? 200 : status], name)
     }
-    t.match((await serving.ask(get('/', 'Connection: close\r\n'))).text, /done$/, 'it serves on')
+    t.equal(await bodyOf(serving.port), 'done', 'it serves on')
     t.strictSame(serving.log, [], 'and what clients do wrong does not fill the log')
   })
 }
@@ -45,6 +46,6 @@ t.test('a client that goes away at any point is no news', async (t) => {
     else client.socket.resetAndDestroy()
     await client.outcome
   }
-  t.match((await serving.ask(get('/', 'Connection: close\r\n'))).text, /begun\r\n4\r\ndone/)
+  t.equal(await bodyOf(serving.port), 'begundone')
   t.strictSame(serving.log, [])
 })

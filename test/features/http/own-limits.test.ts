@@ -7,7 +7,6 @@ import { tcpKeepAliveOf } from '../../../src/features/handlers/sockets/server-se
 import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
 import { ownLimits } from '../../../src/features/http/limits/own-limits.js'
 import { leastRate } from '../../../src/options/request-limits.js'
-import { count, get, serve } from './serving.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -43,22 +42,6 @@ test('what an app has set on its server counts, unless an option is given', asyn
   t.equal(keepAliveTimeout, never, 'a server of HTTP/2 has none')
 })
 
-test('what Node.js does itself with the options of a server is done', async (t) => {
-  const server = createServer(
-    {
-      ...{ maxHeaderSize: 2_000, insecureHTTPParser: true },
-      ...{ requireHostHeader: false, joinDuplicateHeaders: true },
-    },
-    ({ url, headers: { twice } }, response) => url !== '/never' && response.end(`twice: ${twice}`),
-  )
-  Object.assign(server, { maxRequestsPerSocket: 2, timeout: 300 })
-  const serving = await serve(t, server)
-  const text = async (send: string) => (await serving.ask(send)).text
-  t.match(await text('GET / HTTP/1.1\r\ntwice: 1\r\ntwice: 2\r\n\r\n'), /twice: 1, 2$/)
-  t.match(await text(get('/', `a: ${'b'.repeat(5_000)}\r\n`)), /^HTTP\/1\.1 431 /)
-  const both = 'Content-Length: 0\r\nTransfer-Encoding: chunked\r\n'
-  t.match(await text(`${get('/', both)}0\r\n\r\n`), /^HTTP\/1\.1 200 /)
-  t.equal(count(await text(get() + get() + get()), /200 OK/), 2)
-  t.equal(await text(get('/never')), '', 'after its timeout')
+test('the kernel probes a connection as the options of a server say', async (t) => {
   t.equal(tcpKeepAliveOf(createServer({ keepAlive: true, keepAliveInitialDelay: 60_000 })), 60_000)
 })

@@ -179,8 +179,7 @@ export class Serving {
 
   /** A new connection, bounded in time. */
   client(send?: string): Client {
-    const address = { kind: 'tcp', host: '127.0.0.1', port: this.port, name: 'web' } as const
-    const client = new Client(address, send === undefined ? {} : { send })
+    const client = new Client(this.port, send === undefined ? {} : { send })
     this.#clients.push(client)
     return client
   }
@@ -201,7 +200,7 @@ export function serve(
   return Serving.start(t, http(app, options), serving)
 }
 
-/** A request without a body. */
+/** The bytes of a request without a body, for tests that look at bytes. Others have `clients/http.ts`. */
 export function get(path = '/', headers = ''): string {
   return `GET ${path} HTTP/1.1\r\nHost: a\r\n${headers}\r\n`
 }

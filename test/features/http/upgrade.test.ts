@@ -8,6 +8,7 @@ import { kidOf } from '../../../src/features/http/index.js'
 import { httpLimits } from '../../../src/features/http/limits/limits.js'
 import { prepareHttp } from '../../../src/features/http/server/http-service.js'
 import type { Kid } from '../../../src/kid/kernel/handler/handler.js'
+import { ask } from '../../clients/http.js'
 import { pass } from '../../harness/processes.js'
 import { get, Serving, serve } from './serving.js'
 
@@ -71,7 +72,7 @@ t.test("a server's own listener gets the connection, and no limit of HTTP ends i
 
 t.test('a server for upgrades alone answers other requests with 404', async (t) => {
   const serving = await serve(t, createServer().on('upgrade', echo))
-  t.match((await serving.ask(get('/', 'Connection: close\r\n'))).text, /^HTTP\/1\.1 404 /)
+  t.match(await ask(serving.port), { status: 404 })
 })
 
 t.test('a listener that comes late, for tunnels too, is heeded', async (t) => {

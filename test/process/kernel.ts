@@ -1,0 +1,39 @@
+/** What the kernel says of sockets and sessions (proc(5)). */
+
+import { readFileSync } from 'node:fs'
+import { descriptorsOf } from '../harness/processes.js'
+
+/** The TCP sockets of IPv4. `timer` 02 is that of SO_KEEPALIVE. */
+export function tcpSockets() {
+  const port = (address = '') => Number.parseInt(address.slice(-4), 16)
+  return readFileSync('/proc/net/tcp', 'utf8')
+    .split('\n')
+    .map((row) => row.trim().split(/\s+/))
+    .map(([, own, other, state, , timer, , , , inode]) => ({
+      ...{ port: port(own), otherPort: port(other) },
+      ...{ listens: state === '0A', timer: timer?.slice(0, 2), inode },
+    }))
+}
+
+/** The ports at which a process listens; none if it has just gone. */
+export function listeningPorts(pid: number): number[] {
+  try {
+    const open = descriptorsOf(pid).join()
+    const own = tcpSockets().filter(
+      ({ listens, inode }) => listens && open.includes(`socket:[${inode}]`),
+    )
+    return own.map(({ port }) => port)
+  } catch {
+    return []
+  }
+}
+
+/** The process group, the session and the terminal of a process (0 if it has none), and its nice value. */
+export function sessionOf(pid: number) {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
+  const fields = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .map(Number)
+  return { group: fields[2], session: fields[3], terminal: fields[4], nice: fields[16] }
+}
