@@ -3,10 +3,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { ask } from '../clients/http.js'
 import { Client } from '../clients/tcp.js'
 import { fixture, freePorts, Run } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
 
+/** One of the programs answers without HTTP. */
 const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
 const listens =
   "require('node:http').createServer((q, s) => s.end('by itself')).listen(Number(process.env.PORT))"
@@ -57,11 +59,8 @@ test('a program has the places that it opens, its arguments and its processes', 
   ] as const) {
     const run = new Run(t, ['--kids', '1', ...args], { env: { PORT: port } })
     t.same([...(await run.ready()).addresses].sort(), addresses, args.join(' '))
-    for (const address of addresses) {
-      const host = address.slice(0, -port.length - 1).replace(/[[\]]/g, '')
-      const client = new Client({ kind: 'tcp', name: '', host, port: Number(port) }, request)
-      t.match((await client.outcome).text, answer, address)
-    }
+    for (const address of addresses)
+      t.match((await new Client(address, request).outcome).text, answer, address)
     if (`${answer}`.includes('exported') && addresses === all)
       await run.logged(/^serves .* exports, because that does not call listen/)
     t.notMatch(run.stderr, 'has failed')
@@ -76,8 +75,8 @@ test('a program that ignores SIGTERM, and one that is busy for ever, end within 
     const run = new Run(t, args, { env: { PORT: port } })
     const { addresses } = await run.ready()
     t.strictSame(addresses, [`127.0.0.1:${port}`], 'what it only tried is left out')
-    const client = run.client({ send: `GET ${path} HTTP/1.0\r\n\r\n` })
-    if (path === '/') t.match((await client.outcome).text, /served$/)
+    const answer = ask(run, path)
+    if (path === '/') t.match((await answer).text, /served$/)
     else await run.logged(/^busy for ever$/)
     await run.stop(t)
   }

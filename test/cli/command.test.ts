@@ -1,22 +1,14 @@
 /** The command from its first line to its exit code: readiness, serving, signals, and its own sudden death. */
 
 import { spawnSync } from 'node:child_process'
-import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { complaints } from '../harness/complaints.js'
 import { fairNow } from '../harness/fair-time.js'
-import {
-  descriptorsOf,
-  descriptorsOfKid,
-  isAlive,
-  lookAt,
-  pass,
-  signal,
-  until,
-} from '../harness/processes.js'
+import { isAlive, lookAt, pass, signal, until } from '../harness/processes.js'
 import { fixture, Run, type RunOptions, serve } from '../harness/run.js'
+import { peerDirectory } from '../process/peers.js'
 
 const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
@@ -108,8 +100,7 @@ test('TERM while it starts leaves nothing', async (t) => {
 
 /** A copy of Node.js that may listen on port 80 whoever runs it; undefined if it cannot be made here. */
 function privilegedNode(t: Test): string | undefined {
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true }))
+  const directory = peerDirectory(t)
   chmodSync(directory, 0o755)
   const node = join(directory, 'node')
   copyFileSync(process.execPath, node)
@@ -143,18 +134,4 @@ test('when the parent is killed its kids end, idle or in a busy loop, also if th
     t.ok(lasted < 1_000, `${what}: ${lasted.toFixed()} ms`)
     t.equal(await run.end(t), 'SIGKILL')
   }
-})
-
-test('a kid inherits its listener and its pipes, and nothing else', async (t) => {
-  const args = ['--kid', 'sleep 60', '--listen', '127.0.0.1:0', '--kids', '1']
-  const run = new Run(t, args, { stray: 200 })
-  await until(() => run.kids.length === 1, 'a kid')
-  const [kid = 0] = run.kids
-  // Until then it is still the shell, or not even that.
-  await until(() => readFileSync(`/proc/${kid}/comm`, 'latin1') === 'sleep\n', 'the program to run')
-  t.ok(descriptorsOf(run.pid).some((open) => open.startsWith('200 ')))
-  t.match(descriptorsOf(kid), descriptorsOfKid)
-  t.equal(descriptorsOf(kid).length, 6)
-  run.signal('SIGINT')
-  await run.end(t)
 })

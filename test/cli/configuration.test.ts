@@ -47,56 +47,33 @@ async function read(
 }
 
 test('every option has a flag, and its value arrives in the right type', async (t) => {
+  /** These arrive as they are typed. */
+  const plain = {
+    ...{ protocol: 'tcp', backlog: 10, startKids: 2, maxKids: 4, pick: 'fair', maxOrders: 1 },
+    ...{ lateAfter: 'never', overload: 'graceful', shedAfter: '1s', acceptTimeout: '2s' },
+    ...{ readyTimeout: '3s', connectionTimeout: 'off', firstByteTimeout: '500ms' },
+    ...{ stopTimeout: '1m', logLevel: 'debug', minSpare: 0, maxSpare: 3, idleTimeout: '9s' },
+    ...{ maxConnections: 7, maxConnectionsJitter: '5%', maxAge: '1h', maxRss: '300MB' },
+    ...{ name: 'shop no. 1', user: 'www-data', group: '33', umask: '027', chdir: '/srv' },
+    pidFile: '/run/p',
+  }
+  const flagOf = (name: string) => `--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`
   const argv = [
-    ...['--handler', 'h.js', '--protocol', 'tcp', '--listen', '8000', '--listen', 'b=9000'],
-    ...['--backlog', '10', '--start-kids', '2', '--max-kids', '4', '--slots=8', '--pick', 'fair'],
-    ...['--max-orders', '1', '--late-after', 'never', '--overload', 'graceful'],
-    ...['--shed-after', '1s', '--overload-reply', 'HTTP/1.1 503\\r\\n\\r\\n\\\\x'],
-    ...['--accept-timeout', '2s', '--ready-timeout', '3s', '--connection-timeout', 'off'],
-    ...['--first-byte-timeout', '500ms', '--stop-timeout', '1m', '--log-level', 'debug'],
-    ...['--min-spare', '0', '--max-spare', '3', '--idle-timeout', '9s', '--max-connections', '7'],
-    ...['--max-connections-jitter', '5%', '--max-age', '1h', '--max-rss', '300MB'],
-    ...['--name', 'shop no. 1', '--inspect-kids', '--node-args', '-C', '--node-args=dev'],
-    ...['--user', 'www-data', '--group', '33', '--umask', '027', '--chdir', '/srv'],
-    ...['--log-file', 'l.log', '--pid-file', '/run/p'],
+    ...Object.entries(plain).flatMap(([name, value]) => [flagOf(name), `${value}`]),
+    ...['--handler', 'h.js', '--listen', '8000', '--listen', 'b=9000', '--slots=8'],
+    ...['--overload-reply', 'HTTP/1.1 503\\r\\n\\r\\n\\\\x', '--log-file', 'l.log'],
+    ...['--inspect-kids', '--node-args', '-C', '--node-args=dev'],
   ]
   const { options, cwd } = await configure(t, { argv })
   t.strictSame(options, {
+    ...plain,
     handler: join(cwd, 'h.js'),
-    protocol: 'tcp',
     listen: ['8000', 'b=9000'],
-    backlog: 10,
-    startKids: 2,
-    maxKids: 4,
     slots: 8,
-    pick: 'fair',
-    maxOrders: 1,
-    lateAfter: 'never',
-    overload: 'graceful',
-    shedAfter: '1s',
     overloadReply: 'HTTP/1.1 503\r\n\r\n\\x',
-    acceptTimeout: '2s',
-    readyTimeout: '3s',
-    connectionTimeout: 'off',
-    firstByteTimeout: '500ms',
-    stopTimeout: '1m',
-    logLevel: 'debug',
-    minSpare: 0,
-    maxSpare: 3,
-    idleTimeout: '9s',
-    maxConnections: 7,
-    maxConnectionsJitter: '5%',
-    maxAge: '1h',
-    maxRss: '300MB',
-    name: 'shop no. 1',
+    logFile: join(cwd, 'l.log'),
     inspectKids: 'on',
     nodeArgs: ['-C', 'dev'],
-    user: 'www-data',
-    group: '33',
-    umask: '027',
-    chdir: '/srv',
-    logFile: join(cwd, 'l.log'),
-    pidFile: '/run/p',
   })
   t.strictSame(await read(t, ['--kid', 'exec ./kid', '--kids', '3']), {
     kid: 'exec ./kid',

@@ -5,28 +5,15 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { Control } from '../../src/features/admin/ctl/ctl-client.js'
-import { runNamed } from '../../src/features/admin/ctl/ctl-commands.js'
 import { recordedIn } from '../../src/tools/simulate/sizing/load.js'
-import { pass, patience } from '../harness/processes.js'
+import { bodyOf, Connection } from '../clients/http.js'
+import { pass, patience, until } from '../harness/processes.js'
 import { fixture, serve } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
 import { noOtherUser } from '../process/another-user.js'
+import { written } from './steering.js'
 
 const hangs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
-
-/** What a command writes. */
-async function ctl(control: Control, name: string, ...args: string[]): Promise<string> {
-  return during(control, name, '0.5', args)
-}
-
-async function during(control: Control, name: string, seconds: string, args: string[] = []) {
-  let written = ''
-  const write = (text: string) => {
-    written += text
-  }
-  await runNamed(name, { control, args, json: false, write, seconds })
-  return written
-}
 
 test('ctl shows where a kid is, what it computes and what it has in memory', async (t) => {
   const path = socketPath(t)
@@ -34,21 +21,21 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
   const run = await serve(t, [...hangs, '--control', path, ...patient])
   const control = new Control(path, patience)
   t.match(
-    await ctl(control, 'stack', '1'),
+    await written(control, 'stack 1'),
     /^no JavaScript runs there|\(node:/,
     'it waits for clients',
   )
-  const profile = JSON.parse(await ctl(control, 'profile', '1'))
+  const profile = JSON.parse(await written(control, 'profile 1'))
   t.match(profile, { nodes: [{ callFrame: { functionName: '(root)' } }], samples: Array })
-  const heap = JSON.parse(await ctl(control, 'heap', '1'))
+  const heap = JSON.parse(await written(control, 'heap 1'))
   t.ok(heap.snapshot.node_count > 1_000)
-  await t.rejects(ctl(control, 'stack', '99'), { message: /^there is no kid 99/ })
+  await t.rejects(written(control, 'stack 99'), { message: /^there is no kid 99/ })
 
   await t.test('another user cannot attach', { skip: noOtherUser }, async (t) => {
     await control.borrow('/kids/1/inspector?for=heap', async (address) => {
       const { host, pathname } = new URL(address)
-      t.match(await ctl(control, 'kids'), / late /)
-      await t.rejects(ctl(control, 'stack', '1'), { message: /looks into kid 1 already/ })
+      t.match(await written(control, 'kids'), / late /)
+      await t.rejects(written(control, 'stack 1'), { message: /looks into kid 1 already/ })
       const program = `
         const paths = ['/json/list', '/json', '/json/version']
         const answers = paths.map(async (path) => {
@@ -64,17 +51,17 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
     })
   })
 
-  const client = run.client({ send: 'GET /loop HTTP/1.1\r\nHost: a\r\n\r\n', timeout: 60_000 })
-  await client.connected
+  const client = new Connection(run)
+  void client.ask({ path: '/loop', timeout: 60_000 })
   let shown = ''
-  for (const end = performance.now() + patience; performance.now() < end; ) {
-    if (shown.includes('hangs')) break
-    shown = await ctl(control, 'kids')
-  }
+  await until(async () => {
+    shown = await written(control, 'kids')
+    return shown.includes('hangs')
+  }, 'the kid to hang')
   t.match(shown, /^ +1 .* hangs since \d+s /m)
-  t.match(await ctl(control, 'stack', '1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
+  t.match(await written(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
   t.notMatch(run.stderr, /debugger|inspector\b(?!\?)/i, 'the log has no word of the inspector')
-  await client.drop()
+  await client.leave()
 })
 
 test('ctl says why it cannot see where a kid is that hangs', async (t) => {
@@ -100,10 +87,10 @@ export default (socket) => socket.once('data', () => {
     const client = run.client({ send: 'loop', timeout: 60_000 })
     await client.connected
     await run.logged(/^loops/)
-    const said = (await ctl(control, 'stack', '1')).trim()
+    const said = (await written(control, 'stack 1')).trim()
     t.match(said, /^its inspector does not open, so nobody knows where it is: /)
     t.match(said, why)
-    await t.rejects(ctl(control, 'profile', '1'), { message: why })
+    await t.rejects(written(control, 'profile 1'), { message: why })
     run.signal('SIGINT')
     await client.outcome
     t.equal(await run.end(t), 0)
@@ -114,16 +101,16 @@ test('ctl records what requests cost, also in kids that start meanwhile', async 
   const path = socketPath(t)
   const run = await serve(t, [...hangs, '--control', path])
   const control = new Control(path, patience)
-  await t.rejects(ctl(control, 'record'), { message: 'no HTTP request has ended within 0.5 s' })
+  await t.rejects(written(control, 'record'), { message: 'no HTTP request has ended within 0.5 s' })
 
   let isOver = false
-  const recorded = during(control, 'record', '6').finally(() => {
+  const recorded = written(control, 'record', { seconds: '6' }).finally(() => {
     isOver = true
   })
-  await ctl(control, 'recycle', '1')
+  await written(control, 'recycle 1')
   let sent = 0
   for (; !isOver; sent++) {
-    await run.client({ send: 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n' }).outcome
+    await bodyOf(run)
     await pass(50)
   }
   const file = join(t.testdir(), 'x.load')
@@ -131,5 +118,5 @@ test('ctl records what requests cost, also in kids that start meanwhile', async 
   const { count } = recordedIn(file)
   t.ok(count > 0 && count <= sent, `${count} of ${sent}`)
   t.match(run.stderr, /steered: \/kids\/2\/inspector\?for=record/)
-  t.strictSame(await ctl(control, 'stack', '2').then(Boolean), true, 'others may look again')
+  t.strictSame(await written(control, 'stack 2').then(Boolean), true, 'others may look again')
 })

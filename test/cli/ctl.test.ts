@@ -3,35 +3,23 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { Control } from '../../src/features/admin/ctl/ctl-client.js'
-import { runNamed } from '../../src/features/admin/ctl/ctl-commands.js'
 import { chooseServer, findServers, type Which } from '../../src/features/admin/ctl/ctl-find.js'
 import { ask, Subscription } from '../features/admin/asking.js'
 import { isAlive, patience, until, within } from '../harness/processes.js'
 import { fixture, printed, Run, serve } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
-import { noTerminal, Terminal } from './on-terminal.js'
-
-const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
+import { noTerminal, preforkd, Terminal } from './on-terminal.js'
+import { written } from './steering.js'
 
 const withoutKids = ['--kid', 'exit 3', '--min-spare', '0', '--listen', '127.0.0.1:0']
 
 /** What a command writes, or the exit code and the sentence with which it ends. */
-async function ctl(control: Control, line: string, json = false): Promise<string> {
-  const [name = '', ...args] = line.split(' ')
-  let written = ''
-  const write = (text: string) => {
-    written += text
-  }
-  try {
-    await runNamed(name, { control, args, json, write })
-    return written
-  } catch (error) {
-    const { exitCode, message } = error as { exitCode: number; message: string }
-    return `${exitCode}: ${message}`
-  }
+function ctl(control: Control, line: string, json = false): Promise<string> {
+  return written(control, line, { json }).catch(
+    ({ exitCode, message }) => `${exitCode}: ${message}`,
+  )
 }
 
 test('ctl sees and steers a server, through a failed reload, an upgrade and a stop', async (t) => {
@@ -155,7 +143,7 @@ test('a server that is slow is not taken for none, and another of its name not f
 
 /** Runs a command on a terminal, and gives it keys once it has shown something. */
 async function onTerminal(t: Test, args: string, steps: readonly [shown: RegExp, keys: string][]) {
-  const line = `stty cols 100 rows 30; exec '${process.execPath}' '${command}' ${args}`
+  const line = `stty cols 100 rows 30; exec ${preforkd} ${args}`
   const user = new Terminal(t, line)
   for (const [pattern, keys] of steps) {
     await user.sees(pattern)

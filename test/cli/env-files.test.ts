@@ -7,6 +7,7 @@ import { test } from 'tap'
 import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
 import { heedPort } from '../../src/cli/platform-port.js'
+import { bodyOf } from '../clients/http.js'
 import { Run } from '../harness/run.js'
 
 const skip = parseEnv === undefined && 'this Node.js cannot read such files'
@@ -47,11 +48,10 @@ test('a program and its kids have the variables, and after a reload the new ones
   write('hello')
   const run = new Run(t, ['--env-file=.env', '--kids', '1', 'server.cjs'], { cwd })
   await run.ready()
-  const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
-  t.match(await run.ask(request), /hello$/)
+  t.match(await bodyOf(run), /hello$/)
   write('good bye')
   run.signal('SIGHUP')
   await run.logged(/^reloaded: /)
-  t.match(await run.ask(request), /good bye$/)
+  t.match(await bodyOf(run), /good bye$/)
   await run.stop(t)
 })

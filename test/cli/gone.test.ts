@@ -11,8 +11,7 @@ test('a server whose configuration and directory have gone says so and goes on',
   const configure = () =>
     place.write(JSON.stringify({ handler: deploy.handler, kids: 1 }), 'preforkd.config.json')
   configure()
-  const server = new Signalled(t, [], undefined, { cwd: place.directory })
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, [], undefined, { cwd: place.directory })
 
   rmSync(file)
   server.signal('SIGHUP')
@@ -38,10 +37,9 @@ test('a server whose configuration and directory have gone says so and goes on',
 test('a server goes on without its directory, but has no heir there', async (t) => {
   const deploy = new Deploy(t)
   const place = new Deploy(t)
-  const server = new Signalled(t, ['--handler', deploy.handler, '--kids', '1'], undefined, {
+  const server = await Signalled.ready(t, ['--handler', deploy.handler, '--kids', '1'], undefined, {
     cwd: place.directory,
   })
-  await server.said(/^ready: /)
   rmSync(place.directory, { recursive: true })
   server.signal('SIGUSR2')
   t.match(await server.said(/^upgrade failed: /), /: the working directory has gone; /)

@@ -3,6 +3,7 @@
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { bodyOf } from '../clients/http.js'
 import { fixture, printed, Run, refused } from '../harness/run.js'
 import { peerDirectory } from '../process/peers.js'
 
@@ -16,9 +17,8 @@ test('the programs of pm2 run with the configuration that is made of its file', 
   await run.logged(/^up: front, back$/)
   const front = run.log.find(({ name, msg }) => name === 'front' && msg.startsWith('ready: '))
   t.match(front, { kids: 2 })
-  const [address] = (front?.addresses ?? []) as string[]
-  const response = await fetch(`http://${address}/`)
-  t.equal(await response.text(), 'good day')
+  const [address = ''] = (front?.addresses ?? []) as string[]
+  t.equal(await bodyOf(address), 'good day')
   await run.stop(t)
   await refused(t, ['migrate'], 2, 'say which file, as in ecosystem.config.js')
 })

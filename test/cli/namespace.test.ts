@@ -1,12 +1,9 @@
 /** The command in a PID namespace: nothing outlives it, not even what escapes it elsewhere. */
 
-import { spawn, spawnSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { spawnSync } from 'node:child_process'
 import { test } from 'tap'
 import { isAlive, offspring, signal, until } from '../harness/processes.js'
-import { fixture } from '../harness/run.js'
-
-const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
+import { fixture, serve } from '../harness/run.js'
 
 /** As docs/security.md has it. */
 const inNamespace = ['--pid', '--fork', '--kill-child', '--mount-proc'] as const
@@ -20,16 +17,9 @@ for (const [title, how] of [
     skip,
   }, async (t) => {
     const handler = fixture('handlers/starts-a-program-at-once.js')
-    const args = ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', '1']
-    const line = [...inNamespace, process.execPath, command, ...args]
-    const outer = spawn('unshare', line, { env: { PATH: process.env.PATH, NODE_OPTIONS: '' } })
-    t.teardown(() => outer.kill('SIGKILL'))
-    let said = ''
-    outer.stderr.setEncoding('utf8').on('data', (text) => {
-      said += text
-    })
-    await until(() => /"ready: /.test(said), 'the server to be ready')
-    const [parent = 0] = offspring(outer.pid as number)
+    const unshared = { node: 'unshare', flags: [...inNamespace, process.execPath] }
+    const outer = await serve(t, ['--handler', handler], unshared)
+    const [parent = 0] = outer.kids
     const [kid = 0] = offspring(parent)
     const [program = 0] = offspring(kid)
     t.ok([parent, kid, program].every(isAlive), 'all are there')

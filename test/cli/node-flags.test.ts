@@ -1,12 +1,12 @@
 /** Flags of Node.js that the parent was started with, and those of nodeArgs, as kids have them; run with the other tests. */
 
-import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { fixture, Run, serve } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
+import { peerDirectory } from '../process/peers.js'
 
 const tsx = fileURLToPath(import.meta.resolve('tsx'))
 
@@ -20,8 +20,7 @@ const marks = (name: string) => `(globalThis.marks ??= []).push('${name}')\n`
 
 /** A directory of which another user may read all, with modules that leave marks and a handler that tells of them. */
 function place(t: Test): string {
-  const cwd = mkdtempSync(join(tmpdir(), 'preforkd-flags-'))
-  t.teardown(() => rmSync(cwd, { recursive: true, force: true }))
+  const cwd = peerDirectory(t)
   chmodSync(cwd, 0o755)
   writeFileSync(join(cwd, 'h.mjs'), tells)
   writeFileSync(join(cwd, 'a.mjs'), marks('a'))

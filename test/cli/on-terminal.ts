@@ -3,6 +3,10 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import type { Test } from 'tap'
 import { until } from '../harness/processes.js'
+import { fixture } from '../harness/run.js'
+
+/** The command, for a line of the shell. */
+export const preforkd = `'${process.execPath}' '${fixture('../../dist/cli/main.js')}'`
 
 /** Its arguments are those of Linux. */
 const program = ['script', '-qefc'] as const

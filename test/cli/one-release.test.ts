@@ -1,44 +1,45 @@
 /** A page and its script must be of one release: clients load both while the server reloads with `--reload-step all`; run with the others. */
 
-import { Agent, get } from 'node:http'
-import { text } from 'node:stream/consumers'
 import { test } from 'tap'
-import { within } from '../harness/processes.js'
+import { bodyOf, Connection } from '../clients/http.js'
+import { until, within } from '../harness/processes.js'
+import type { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
 /** An app that names its release in all that it serves. */
 const release = (number: number) =>
   `export default (req, res) => setTimeout(() => res.end('${number}'), 2)\n`
 
-/** What an answer says, or how it failed. */
-function load(port: number, path: string, agent: Agent): Promise<string> {
-  return new Promise((resolve) => {
-    const request = get({ host: '127.0.0.1', port, path, agent }, (response) =>
-      text(response).then(resolve, ({ code }: NodeJS.ErrnoException) => resolve(`${code}`)),
-    )
-    request.on('error', ({ code }: NodeJS.ErrnoException) => resolve(`${code}`))
-  })
-}
-
-/** A browser: it keeps connections, and loads a page and then two scripts at once. Returns what they said. */
-async function browse(port: number, agent: Agent): Promise<{ at: number; said: string[] }> {
-  const at = performance.now()
-  const page = await load(port, '/', agent)
-  const scripts = await Promise.all(['/a.js', '/b.js'].map((path) => load(port, path, agent)))
-  return { at, said: [page, ...scripts] }
+/** A browser: it keeps two connections, and loads a page and then two scripts at once. */
+function browser(run: Run) {
+  const kept: Connection[] = []
+  /** What an answer says, or how it failed. */
+  const load = async (path: string, i: number) => {
+    const connection = kept[i]?.isKept ? kept[i] : new Connection(run)
+    kept[i] = connection
+    const { failed, text } = await connection.ask(path)
+    return failed ?? text
+  }
+  return {
+    async browse(): Promise<{ at: number; said: string[] }> {
+      const at = performance.now()
+      const page = await load('/', 0)
+      return { at, said: [page, ...(await Promise.all(['/a.js', '/b.js'].map(load)))] }
+    },
+    leave: () => Promise.all(kept.map((connection) => connection.leave())),
+  }
 }
 
 test('after a switch nobody gets anything of the old release, nor before it of the new', async (t) => {
   const deploy = new Deploy(t, release(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '3']
-  const server = new Signalled(t, [...args, '--reload-step', 'all'])
-  const port = Number(/:(\d+), pid/.exec(await server.said(/^ready: /))?.[1])
+  const server = await Signalled.ready(t, [...args, '--reload-step', 'all'])
   let isOver = false
   const seen: { at: number; said: string[] }[] = []
   const browsers = Array.from({ length: 4 }, async () => {
-    const agent = new Agent({ keepAlive: true })
-    while (!isOver) seen.push(await browse(port, agent))
-    agent.destroy()
+    const { browse, leave } = browser(server.run)
+    while (!isOver) seen.push(await browse())
+    await leave()
   })
   t.teardown(() => {
     isOver = true
@@ -49,7 +50,7 @@ test('after a switch nobody gets anything of the old release, nor before it of t
     await server.said(/^reloaded: /, number - 1)
     const switched = performance.now()
     const loaded = seen.length
-    while (seen.length < loaded + 20) await within(browse(port, new Agent()), 'a page')
+    await until(() => seen.length >= loaded + 20, 'more pages')
     const later = seen.filter(({ at }) => at > switched).flatMap(({ said }) => said)
     t.same([...new Set(later)], [`${number}`])
   }
@@ -69,8 +70,7 @@ test('after a switch nobody gets anything of the old release, nor before it of t
 test('if one kid does not start, all old ones go on', async (t) => {
   const deploy = new Deploy(t, release(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '2']
-  const server = new Signalled(t, [...args, '--reload-step', 'all'])
-  const port = Number(/:(\d+), pid/.exec(await server.said(/^ready: /))?.[1])
+  const server = await Signalled.ready(t, [...args, '--reload-step', 'all'])
   const old = server.kids
   deploy.write(
     `export const setup = ({ index }) => { if (index === 1) throw new Error('no') }\n${release(2)}`,
@@ -79,6 +79,6 @@ test('if one kid does not start, all old ones go on', async (t) => {
   await server.said(/^reload failed: .*; generation 1 goes on$/)
   await server.haveKids(2)
   t.same(server.kids, old)
-  t.equal(await load(port, '/', new Agent()), '1')
+  t.equal(await bodyOf(server.run), '1')
   await server.end(t)
 })

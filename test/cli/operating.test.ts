@@ -2,21 +2,19 @@
 
 import {
   existsSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   realpathSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { defaultText, textNames } from '../../src/options/registry.js'
 import { Client } from '../clients/tcp.js'
 import { offspring, signal, until } from '../harness/processes.js'
 import { printed, Run, type RunOptions, refused } from '../harness/run.js'
+import { peerDirectory } from '../process/peers.js'
 
 /** Answers with a word, after a line of its own logger that claims to be from another server. */
 const says = (word: string) => `export default (socket, kid) => {
@@ -27,8 +25,7 @@ const says = (word: string) => `export default (socket, kid) => {
 
 /** A place with a handler that says `one` and a configuration file with these options. */
 function place(t: Test, options: object = {}) {
-  const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'preforkd-')))
-  t.teardown(() => rmSync(cwd, { recursive: true, force: true }))
+  const cwd = realpathSync(peerDirectory(t))
   const at = (name: string) => join(cwd, name)
   const configure = (more: object) =>
     writeFileSync(
@@ -135,11 +132,7 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
   t.equal(titleOf(it.pid), 'preforkd shop no. 1: parent')
   const [kid = 0] = offspring(it.pid)
   await until(() => /^preforkd shop no\. 1: kid 1 (idle|pending)$/.test(titleOf(kid)), 'its title')
-  const port = Number(/\d+$/.exec(addresses[0]))
-  t.equal(
-    (await new Client({ kind: 'tcp', name: '', host: '127.0.0.1', port }).outcome).text,
-    'one',
-  )
+  t.equal((await new Client(addresses[0]).outcome).text, 'one')
   t.match(await logged(/^ready/), { level: 'info', severity: 'INFO', name: 'shop no. 1' })
   const said = { level: 'info', severity: 'INFO', shoe: 43, kid: 1, name: 'shop no. 1' }
   t.match(await logged(/^said by the kid/), said)
@@ -147,7 +140,7 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
 
   t.comment('--check loads all there is beside it, and leaves nothing')
   const before = readdirSync(cwd)
-  const check = run(['--check', '--listen', `127.0.0.1:${port}`])
+  const check = run(['--check', '--listen', addresses[0]])
   t.equal(await check.end(t), 0)
   t.equal(check.stdout, 'configuration and handler are fine\n')
   const sentence =

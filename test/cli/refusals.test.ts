@@ -1,6 +1,5 @@
 /** What the command does not start with: one plain sentence on standard error, the right exit code, and nothing left. */
 
-import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -171,12 +170,10 @@ test('a handler whose setup never finishes lets no kid start', async (t) => {
 test('if the working directory has gone, the command says so', async (t) => {
   const cwd = join(peerDirectory(t), 'gone')
   mkdirSync(cwd)
-  const script = `rmdir "$1" && exec "$2" "$3" --check --handler ./h.js`
-  const main = fixture('../../dist/cli/main.js')
-  const args = ['-c', script, 'sh', cwd, process.execPath, main]
-  const { status, stderr } = spawnSync('sh', args, { cwd, encoding: 'utf8' })
-  t.equal(stderr, 'preforkd: the working directory has gone; change to one that exists\n')
-  t.equal(status, 2)
+  const flags = ['-c', 'rmdir "$1" && shift && exec "$@"', 'sh', cwd, process.execPath]
+  const run = new Run(t, ['--check', '--handler', './h.js'], { cwd, node: 'sh', flags })
+  t.equal(await run.end(t), 2)
+  t.equal(run.stderr, 'preforkd: the working directory has gone; change to one that exists\n')
 })
 
 test('what another user may not do is refused', { skip: noOtherUser }, async (t) => {

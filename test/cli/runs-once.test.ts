@@ -22,8 +22,7 @@ const args = (deploy: Deploy) => ['--handler', deploy.handler, '--kids', '1']
 
 test('an app with a lock is replaced again and again, and no client fails', async (t) => {
   const deploy = new Deploy(t, locks('one'))
-  const server = new Signalled(t, [...args(deploy), '--reload-step', '0'])
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, [...args(deploy), '--reload-step', '0'])
   server.clients.begin(4)
   await server.clients.more(20)
   for (let times = 1; times <= 3; times++) {
@@ -50,8 +49,7 @@ test('an app with a lock is replaced again and again, and no client fails', asyn
 
 test('without reloadStep the error of a reload names it', async (t) => {
   const deploy = new Deploy(t, locks('one'))
-  const server = new Signalled(t, args(deploy))
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, args(deploy))
   server.signal('SIGHUP')
   t.match(
     await server.said(/^reload failed: /),
@@ -62,8 +60,7 @@ test('without reloadStep the error of a reload names it', async (t) => {
 
 test('if the new code is broken, the log says that nobody serves, and clients wait until it is mended', async (t) => {
   const deploy = new Deploy(t, locks('one'))
-  const server = new Signalled(t, [...args(deploy), '--reload-step', '0'])
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, [...args(deploy), '--reload-step', '0'])
   deploy.write("throw new Error('I am broken')\n")
   server.signal('SIGHUP')
   t.match(
@@ -92,8 +89,7 @@ export default (socket) => {
 
 test('an upgrade that fails after the kids have left starts them again', async (t) => {
   const deploy = new Deploy(t, locks('one'))
-  const server = new Signalled(t, [...args(deploy), '--reload-step', '0'])
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, [...args(deploy), '--reload-step', '0'])
   server.clients.begin(2)
   await server.clients.more(10)
   deploy.write(breaksOnce)

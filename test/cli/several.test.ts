@@ -1,8 +1,7 @@
 /** Several servers with one command: one dies and comes back, a bad one harms nobody, and the end leaves nothing. */
 
 import { execFileSync } from 'node:child_process'
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { Client } from '../clients/tcp.js'
@@ -10,6 +9,7 @@ import { serviceManager } from '../features/service/service-manager.js'
 import { pass, until } from '../harness/processes.js'
 import { checkRefuses, fixture, Run } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
+import { peerDirectory } from '../process/peers.js'
 
 const handler = fixture('handlers/says-its-pid.js')
 const server = (name: string, more = {}) => ({
@@ -37,8 +37,7 @@ async function ask(run: Run, name: string, times = 1): Promise<string> {
 }
 
 function clientOf(run: Run, name: string, times = 1): Client {
-  const [host = '', port] = parents(run, name)[times - 1]?.addresses[0]?.split(':') ?? []
-  return new Client({ kind: 'tcp', name: '', host, port: Number(port) })
+  return new Client(parents(run, name)[times - 1]?.addresses[0])
 }
 
 test('each server lives for itself, and the end is the end of all', async (t) => {
@@ -125,8 +124,7 @@ test('TERM to the whole group drops no client, not even of a server that a reloa
 test('reload and stop without a name mean all servers of the file', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('api')])
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  const directory = peerDirectory(t)
   chmodSync(directory, 0o777)
   // Root sees the servers of other tests, too.
   const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}

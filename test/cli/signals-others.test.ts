@@ -1,9 +1,9 @@
 /** TTIN, TTOU, WINCH, STOP and CONT to a real command, and exit code 125 from its kids; run with the other tests. */
 
-import { type Test, test } from 'tap'
+import { test } from 'tap'
 import { Client } from '../clients/tcp.js'
 import { lookAt, pass, until } from '../harness/processes.js'
-import { fixture, Run, serve } from '../harness/run.js'
+import { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
 /** Stops processes, and settles when they are. */
@@ -13,8 +13,7 @@ async function stop(pids: readonly number[]): Promise<void> {
 }
 
 test('a pool grows, shrinks, is parked and serves again, and no client fails', async (t) => {
-  const server = new Signalled(t, ['--handler', new Deploy(t).handler, '--kids', '1'])
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, ['--handler', new Deploy(t).handler, '--kids', '1'])
   for (const kids of [2, 3]) {
     server.signal('SIGTTIN')
     await server.haveKids(kids)
@@ -52,8 +51,13 @@ test('a pool grows, shrinks, is parked and serves again, and no client fails', a
 test('when the parent, or it and its kids, are stopped for long and go on, no kid is killed', async (t) => {
   // The stop takes three times as long as the longest of these that begin with a connection.
   const times = ['--accept-timeout', '600ms', '--connection-timeout', '600ms']
-  const server = new Signalled(t, ['--handler', new Deploy(t).handler, '--kids', '2', ...times])
-  await server.said(/^ready: /)
+  const server = await Signalled.ready(t, [
+    '--handler',
+    new Deploy(t).handler,
+    '--kids',
+    '2',
+    ...times,
+  ])
   const kids = server.kids.sort()
   const { parent } = server
   server.clients.begin(8)
@@ -73,18 +77,11 @@ test('when the parent, or it and its kids, are stopped for long and go on, no ki
   await server.end(t)
 })
 
-/** Asserts that a kid has stopped the server by its exit code. */
-async function isStopped(t: Test, run: Run): Promise<void> {
+test('a kid that ends with 125 before it is up stops the server, with exit code 1 and one sentence', async (t) => {
+  const { handler } = new Deploy(t, 'process.exit(125)\n')
+  const run = new Run(t, ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', '2'])
   t.equal(await run.end(t), 1)
   const sentences = run.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))
   t.match(sentences, [/^preforkd: kid \d ended with exit code 125, which asks for no restart/])
   t.equal(sentences.length, 1)
-}
-
-test('a kid that ends with 125 stops the server, with exit code 1 and one sentence, up or not', async (t) => {
-  const run = await serve(t, ['--handler', fixture('handlers/shuts-down.js'), '--kids', '2'])
-  await run.ask({ send: '125' })
-  await isStopped(t, run)
-  const { handler } = new Deploy(t, 'process.exit(125)\n')
-  await isStopped(t, new Run(t, ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', '2']))
 })

@@ -1,64 +1,55 @@
 /** What a server does between TERM and its stop, so that balancers learn of it; run with the other tests. */
 
-import { request } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { until } from '../harness/processes.js'
+import { ask } from '../clients/http.js'
+import { pass, until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
 const app = `export default (request, response) => response.end(String(process.pid))`
 
-function serve(t: Test, ...more: string[]) {
+async function serve(t: Test, ...more: string[]) {
   const deploy = new Deploy(t, app)
   const [status, agent] = [deploy.path('status'), deploy.path('agent')]
   const places = ['--status', `unix:${status}`, '--agent', `unix:${agent}`]
   const pool = ['--protocol', 'http', '--kids', '2']
-  const server = new Signalled(t, ['--handler', deploy.handler, ...pool, ...places, ...more])
+  const server = await Signalled.ready(t, [
+    '--handler',
+    deploy.handler,
+    ...pool,
+    ...places,
+    ...more,
+  ])
   return { server, status, agent }
 }
 
 /** One request, which offers to keep the connection. */
-async function get(where: { socketPath: string } | { port: number }, path = '/') {
-  const answer = await new Promise<import('node:http').IncomingMessage>((resolve, reject) => {
-    const headers = { Connection: 'keep-alive' }
-    request({ host: '127.0.0.1', ...where, path, headers, agent: false }, resolve)
-      .on('error', reject)
-      .end()
-  })
-  const { statusCode, headers } = answer
-  return { status: statusCode, connection: headers.connection, text: await text(answer) }
-}
-
-function portOf(server: Signalled): number {
-  return Number(/:(\d+), pid/.exec(server.lines(/^ready: /)[0] ?? '')?.[1])
-}
+const get = ({ run }: Signalled) => ask(run, { path: '/', headers: { Connection: 'keep-alive' } })
 
 test('after TERM it says that it is not ready, and goes on for stopDelay', async (t) => {
-  const { server, status, agent } = serve(t, '--stop-delay', '1h')
-  await server.said(/^ready: /)
-  const port = portOf(server)
-  t.match(await get({ socketPath: status }, '/readyz'), { status: 200 })
-  t.equal((await get({ port })).connection, 'keep-alive')
+  const { server, status, agent } = await serve(t, '--stop-delay', '1h')
+  t.match(await ask(status, '/readyz'), { status: 200 })
+  t.equal((await get(server)).headers.connection, 'keep-alive')
   server.signal('SIGTERM')
   t.match(await server.said(/stopDelay/), /^goes on for 3600 s before it stops, /)
-  t.match(await get({ socketPath: status }, '/readyz'), { status: 503, text: /is stopping/ })
+  t.match(await ask(status, '/readyz'), { status: 503, text: /is stopping/ })
   t.equal(await text(connect(agent)), 'drain\n')
-  t.match(await get({ port }), { status: 200, connection: 'close' })
+  t.match(await get(server), { status: 200, headers: { connection: 'close' } })
 
   t.comment('a kid that dies is replaced, and its successor knows')
   const before = server.kids
   for (const pid of before) process.kill(pid, 'SIGKILL')
   await until(() => server.kids.every((pid) => !before.includes(pid)), 'the old kids to be gone')
   await server.haveKids(2)
-  t.match(await get({ port }), { status: 200, connection: 'close' })
+  t.match(await get(server), { status: 200, headers: { connection: 'close' } })
 
   t.comment('neither another TERM nor a HUP changes anything')
-  await new Promise((resolve) => setTimeout(resolve, 1_001))
+  await pass(1_001)
   server.signal('SIGTERM')
   server.signal('SIGHUP')
-  t.match(await get({ port }), { status: 200, connection: 'close' })
+  t.match(await get(server), { status: 200, headers: { connection: 'close' } })
   t.same(server.lines(/^(stops|reloads)/), [])
 
   server.signal('SIGINT')
@@ -67,13 +58,11 @@ test('after TERM it says that it is not ready, and goes on for stopDelay', async
 })
 
 test('when stopDelay is over it stops gracefully, and has all of stopTimeout', async (t) => {
-  const { server } = serve(t, '--stop-delay', '400ms', '--stop-timeout', '20s')
-  await server.said(/^ready: /)
-  const port = portOf(server)
+  const { server } = await serve(t, '--stop-delay', '400ms', '--stop-timeout', '20s')
   const begun = performance.now()
   server.signal('SIGTERM')
   await server.said(/stopDelay/)
-  t.match(await get({ port }), { status: 200 })
+  t.match(await get(server), { status: 200 })
   await server.said(/^stops gracefully/)
   t.ok(performance.now() - begun >= 399)
   t.equal(await server.run.end(t), 0)

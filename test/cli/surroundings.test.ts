@@ -1,29 +1,24 @@
 /** The command where something is missing around it: descriptors, places to write, whoever is told. */
 
-import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { test } from 'tap'
-import { fixture, serve } from '../harness/run.js'
+import { type Test, test } from 'tap'
+import { fixture, Run, serve } from '../harness/run.js'
+import { preforkd } from './on-terminal.js'
 
-const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 const handler = fixture('handlers/logs.js')
 
 /** Runs a line of the shell in which `preforkd` is the command. */
-function inShell(line: string, env: Record<string, string> = {}) {
-  const script = `preforkd() { '${process.execPath}' '${command}' "$@"; }\n${line}`
-  return spawnSync('sh', ['-c', script], {
-    encoding: 'utf8',
-    timeout: 30_000,
-    env: { PATH: process.env.PATH, ...env },
-  })
+async function inShell(t: Test, line: string, env: Record<string, string> = {}) {
+  const script = `preforkd() { ${preforkd} "$@"; }\n${line}`
+  const run = new Run(t, [script], { node: 'sh', program: '-c', env })
+  return { status: await run.end(t), stdout: run.stdout, stderr: run.stderr }
 }
 
 test('with too few descriptors, one sentence says what to raise', async (t) => {
   const listens = fixture('listening/servers.js')
   const calls = [`--handler '${handler}'`, `'${listens}'`, `--check --handler '${handler}'`]
   for (const [limit, call] of [20, 30].flatMap((limit) => calls.map((call) => [limit, call]))) {
-    const { status, stderr, stdout } = inShell(`ulimit -n ${limit}; preforkd ${call}`)
+    const { status, stderr, stdout } = await inShell(t, `ulimit -n ${limit}; preforkd ${call}`)
     t.equal(
       stderr,
       `preforkd: the start of a server failed with EMFILE (this process may open only ${limit} files, and needs 36 or more; raise the limit: ulimit -n, or LimitNOFILE= of systemd)\n`,
@@ -32,16 +27,19 @@ test('with too few descriptors, one sentence says what to raise', async (t) => {
     t.equal(stdout, '')
   }
   const socket = join(t.testdir(), 'none')
-  const { status, stderr } = inShell(`ulimit -n 20; preforkd ctl --control '${socket}' status`)
+  const { status, stderr } = await inShell(
+    t,
+    `ulimit -n 20; preforkd ctl --control '${socket}' status`,
+  )
   t.match(stderr, /^preforkd: the start of preforkd ctl failed with EMFILE .*raise the limit.*\n$/)
   t.equal(status, 1)
-  const enough = inShell(`ulimit -n 36; preforkd --check --handler '${handler}'`)
+  const enough = await inShell(t, `ulimit -n 36; preforkd --check --handler '${handler}'`)
   t.equal(enough.status, 0, enough.stderr)
 })
 
 test('--check says where it cannot make its socket', async (t) => {
   const TMPDIR = join(t.testdir(), 'none')
-  const { status, stderr } = inShell(`preforkd --check --handler '${handler}'`, { TMPDIR })
+  const { status, stderr } = await inShell(t, `preforkd --check --handler '${handler}'`, { TMPDIR })
   t.equal(
     stderr,
     `preforkd: --check can make no socket in ${TMPDIR} (ENOENT): set TMPDIR to a directory where you may write\n`,
@@ -53,11 +51,11 @@ test('if the disk is full that standard output goes to, the command says so', {
   skip: process.platform !== 'linux' && 'needs /dev/full',
 }, async (t) => {
   for (const call of ['--help', `--print-config --handler '${handler}'`]) {
-    const { status, stderr } = inShell(`preforkd ${call} >/dev/full`)
+    const { status, stderr } = await inShell(t, `preforkd ${call} >/dev/full`)
     t.match(stderr, /^preforkd: standard output was not written: ENOSPC.*\n$/)
     t.equal(status, 1)
   }
-  t.strictSame(inShell('preforkd --help >&-').stderr, '', 'nobody misses what is closed')
+  t.strictSame((await inShell(t, 'preforkd --help >&-')).stderr, '', 'nobody misses what is closed')
 })
 
 test('a server of systemd in another machine is warned about, and serves', async (t) => {

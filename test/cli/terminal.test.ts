@@ -3,29 +3,20 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import type { SocketAddress } from 'preforkd'
 import { type Test, test } from 'tap'
 import { Client } from '../clients/tcp.js'
 import { isAlive, lookAt, offspring, until, within } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
-import { noTerminal, Terminal } from './on-terminal.js'
-
-const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
+import { sessionOf } from '../process/kernel.js'
+import { noTerminal, preforkd, Terminal } from './on-terminal.js'
 
 const controlC = '\x03'
-
-/** The number of the terminal of a process, 0 if it has none (proc(5)). */
-function terminalOf(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-  return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[4])
-}
 
 /** A terminal on which a shell runs a line; `{}` in it is the server, which logs to a file, and `{2}` are two servers. */
 class OnTerminal {
   readonly #log: string
   readonly terminal: Terminal
-  #address: SocketAddress | undefined
+  #port = 0
 
   constructor(t: Test, line: string) {
     const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
@@ -38,7 +29,7 @@ class OnTerminal {
     ]
     const configured = (name: string, configuration: unknown) => {
       writeFileSync(join(directory, name), JSON.stringify(configuration))
-      return `'${process.execPath}' '${command}' --config ${name}`
+      return `${preforkd} --config ${name}`
     }
     const run = line
       .replace('{}', configured('one.json', options))
@@ -54,8 +45,7 @@ class OnTerminal {
   /** Settles with the pid of the server. */
   async ready(): Promise<number> {
     const pid = Number(await this.logged(/pid (\d+)/))
-    const port = Number(await this.logged(/on 127\.0\.0\.1:(\d+)/))
-    this.#address = { kind: 'tcp', name: '', host: '127.0.0.1', port } as SocketAddress
+    this.#port = Number(await this.logged(/on 127\.0\.0\.1:(\d+)/))
     return pid
   }
 
@@ -65,7 +55,7 @@ class OnTerminal {
   }
 
   client(): Client {
-    return new Client(this.#address)
+    return new Client(this.#port)
   }
 
   #said(pattern: RegExp): string | undefined {
@@ -148,15 +138,15 @@ test('Control-C stops the server, its kids and what they have started; kids have
   skip: noTerminal,
 }, async (t) => {
   const handler = fixture('handlers/starts-a-program-at-once.js')
-  const line = `exec '${process.execPath}' '${command}' --handler '${handler}' --listen 127.0.0.1:0 --kids 1`
+  const line = `exec ${preforkd} --handler '${handler}' --listen 127.0.0.1:0 --kids 1`
   const user = new Terminal(t, line)
   await user.sees(/ready: 1 kid/)
   const [parent = 0] = offspring(user.process.pid as number)
   const [kid = 0] = offspring(parent)
   const [program = 0] = offspring(kid)
   t.ok([parent, kid, program].every(isAlive), 'all are there')
-  t.not(terminalOf(parent), 0, 'the parent is on the terminal')
-  t.equal(terminalOf(kid), 0)
+  t.not(sessionOf(parent).terminal, 0, 'the parent is on the terminal')
+  t.equal(sessionOf(kid).terminal, 0)
 
   user.type(controlC)
   t.equal(await within(user.ended, 'the server to end'), 0, user.shown)

@@ -1,12 +1,11 @@
 /** What people type first: words of other process managers, and options with, without and before values. */
 
-import { execFileSync } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { flagName } from '../../src/cli/flag-names.js'
 import { putRight } from '../../src/cli/words.js'
 import { rowOf, textNames } from '../../src/options/registry.js'
 import { usableCores } from '../../src/system/processes/control-groups.js'
+import { printed } from '../harness/run.js'
 
 const cwd = '/nonexistent'
 
@@ -115,11 +114,8 @@ test('flags of Node.js are for the kids, and take the next word only if Node.js 
 })
 
 test('shells complete the commands that people type every day', async (t) => {
-  const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
   for (const shell of ['bash', 'zsh', 'fish']) {
-    const script = execFileSync(process.execPath, [command, 'completion', shell], {
-      encoding: 'utf8',
-    })
+    const script = await printed(t, ['completion', shell])
     t.match(script, /'status reload stop ctl top list /, shell)
   }
 })

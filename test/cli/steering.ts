@@ -1,0 +1,16 @@
+/** Runs the commands of `preforkd ctl` in the process of the test. */
+
+import type { Control } from '../../src/features/admin/ctl/ctl-client.js'
+import { runNamed } from '../../src/features/admin/ctl/ctl-commands.js'
+
+/** What a command writes. `line` is its name and its arguments. */
+export async function written(
+  control: Control,
+  line: string,
+  { json = false, seconds = '0.5' } = {},
+): Promise<string> {
+  const [name = '', ...args] = line.split(' ')
+  const parts: string[] = []
+  await runNamed(name, { control, args, json, seconds, write: (text) => void parts.push(text) })
+  return parts.join('')
+}
