@@ -17,10 +17,10 @@ import { Serving } from './features/scgi/serving.js'
 import { complaints } from './harness/complaints.js'
 import { until, within } from './harness/processes.js'
 import { freePorts, printed, Run, serve } from './harness/run.js'
+import { command } from './harness/started.js'
 import { accepting, peerDirectory, startPeer, without } from './process/peers.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const command = join(root, 'dist/cli/main.js')
 
 /** The server of an example, started where a reader would start it. */
 function start(t: Test, args: readonly string[], env: Record<string, string> = {}): Promise<Run> {

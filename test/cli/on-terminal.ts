@@ -3,10 +3,10 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import type { Test } from 'tap'
 import { until } from '../harness/processes.js'
-import { fixture } from '../harness/run.js'
+import { command } from '../harness/started.js'
 
 /** The command, for a line of the shell. */
-export const preforkd = `'${process.execPath}' '${fixture('../../dist/cli/main.js')}'`
+export const preforkd = `'${process.execPath}' '${command}'`
 
 /** Its arguments are those of Linux. */
 const program = ['script', '-qefc'] as const

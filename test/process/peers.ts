@@ -6,7 +6,8 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
-import { Client, type Where } from '../clients/tcp.js'
+import { placeOf, type Where } from '../clients/tcp.js'
+import { accepts } from '../harness/places.js'
 import { until, within } from '../harness/processes.js'
 
 /** Where Debian puts daemons; not every user's PATH has it. */
@@ -104,13 +105,8 @@ export function startPeer(
 
 /** Settles once somebody accepts connections there: a peer that has just been started. */
 export async function accepting(where: Where, peer: Peer): Promise<void> {
-  const accepts = async () => {
-    const client = new Client(where)
-    await client.connected
-    return (await client.drop()).result !== 'refused'
-  }
   await until(
-    async () => peer.process.exitCode !== null || (await accepts()),
+    async () => peer.process.exitCode !== null || (await accepts(placeOf(where))),
     `somebody to accept at ${JSON.stringify(where)}`,
   )
   if (peer.process.exitCode !== null) throw new Error(`it has ended: ${peer.said()}`)
