@@ -287,9 +287,11 @@ export class Checks {
     const orderedAt = state.kids.get(effect.kid)?.order?.at ?? now
     const oldest = Math.min(...[...kid.connections].map(({ held }) => (held as Visit).since))
     const isHeldUp = process.doing !== 'sleeps' || process.isStopped
-    // It would answer if it had a core. One that has blocked until just now has had its time.
+    // It would answer if it had a core. One that has blocked until just now, or until its time was over, has had its time.
     const isStarved =
-      process.doing === 'waits' && !process.isStopped && now - process.waitsSince > oneTurn
+      process.doing === 'waits' &&
+      !process.isStopped &&
+      process.waitsSince < Math.min(now - oneTurn, orderedAt + patienceWith(settings))
     const servesSeveral = settings.slots > 1
     const isRight = {
       // It has had no whole turn of its event loop since the order has left the parent, or has read half of it and blocks.
