@@ -15,17 +15,18 @@ export function isRemote(directory: string): boolean {
   return remote.includes(statfsSync(directory).type >>> 0)
 }
 
-/** Calls `changed` with the name of each file that appears, changes or goes, until it is closed. */
-export function poll(directory: string, changed: (name: string) => void): { close(): void } {
+/** Calls `changed` with the name of each file that appears, changes or goes, until it is closed. `look` does not wait for the next time. */
+export function poll(directory: string, changed: (name: string) => void) {
   let before = filesIn(directory)
-  const timer = setInterval(() => {
+  const look = () => {
     const now = filesIn(directory)
     for (const name of new Set([...before.keys(), ...now.keys()])) {
       if (before.get(name) !== now.get(name)) changed(name)
     }
     before = now
-  }, lookEvery).unref()
-  return { close: () => clearInterval(timer) }
+  }
+  const timer = setInterval(look, lookEvery).unref()
+  return { look, close: () => clearInterval(timer) }
 }
 
 /** What is in a directory, and what changes with each of its files. */

@@ -36,9 +36,11 @@ export class Watching {
   readonly #changed: (path: string) => void
   #wishes: WatchWishes = { directories: [], files: [], except: [] }
   #files: ReadonlySet<string> = new Set()
-  /** As `add` got them, and the directories that some of them lack. */
+  /** As `add` got them. */
   readonly #loaded = new Set<string>()
-  #watchers = new Map<string, { close(): void }>()
+  /** The directories that some of them lack, until it was told that they have come. */
+  #missing = new Set<string>()
+  #watchers = new Map<string, { look?(): void; close(): void }>()
   #timer: NodeJS.Timeout | undefined
   #first = ''
   #polls: (why: string) => void
@@ -51,15 +53,21 @@ export class Watching {
 
   /** From now on only these count, and those of `loaded` as with `add`. No change is missed meanwhile. */
   begin(wishes: WatchWishes, loaded: Iterable<Iterable<string>> = []): void {
-    const before = this.#watchers
+    const [before, missed] = [this.#watchers, this.#missing]
     this.#watchers = new Map()
+    this.#missing = new Set()
     this.#wishes = wishes
     this.#files = new Set(wishes.files.flatMap(wayTo))
     this.#loaded.clear()
     for (const file of this.#files) this.#watch(dirname(file))
     for (const directory of wishes.directories) this.#watchTree(directory)
     for (const files of loaded) this.add(files)
-    for (const watcher of before.values()) watcher.close()
+    // The new watchers cannot know what has come just before they began.
+    for (const directory of missed) this.#noteIfCome(directory)
+    for (const watcher of before.values()) {
+      watcher.look?.()
+      watcher.close()
+    }
   }
 
   /**
@@ -70,11 +78,15 @@ export class Watching {
     for (const file of files) {
       this.#loaded.add(file)
       let directory = dirname(file)
+      let first: string | undefined
       for (let missing = 0; missing < mostMissing && !existsSync(directory); missing++) {
-        this.#loaded.add(directory)
+        first = directory
         directory = dirname(directory)
       }
       this.#watch(directory)
+      if (first === undefined) continue
+      this.#missing.add(first)
+      this.#noteIfCome(first)
     }
   }
 
@@ -139,10 +151,17 @@ export class Watching {
 
   #onEvent(directory: string, name: string | null): void {
     const path = name === null ? directory : join(directory, name)
+    if (this.#missing.has(path)) this.#noteIfCome(path)
     if (!this.#counts(path)) return
     // It may be a new directory.
     if (this.#isBelow(path)) this.#watchTree(path)
     this.note(path)
+  }
+
+  #noteIfCome(directory: string): void {
+    if (!existsSync(directory)) return
+    this.#missing.delete(directory)
+    this.note(directory)
   }
 
   #counts(path: string): boolean {

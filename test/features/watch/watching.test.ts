@@ -59,6 +59,20 @@ test('no change is missed while other files begin to count', async (t) => {
   t.strictSame(await next(), ['app/h.js'])
 })
 
+test('nor is a file missed that comes with its directory just then', async (t) => {
+  const wishes = { directories: [], files: [], except: [] }
+  const { at, it, write, next } = watching(t, wishes)
+  const lacked = [at('new/n.js'), at('other.js')]
+  it.add(lacked)
+  mkdirSync(at('new'))
+  write('new/n.js')
+  it.begin(wishes, [lacked])
+  t.strictSame(await next(), ['new'])
+  it.begin(wishes, [lacked])
+  write('other.js')
+  t.strictSame(await next(), ['other.js'], 'it is told once')
+})
+
 test('many changes at once are one', async (t) => {
   const { write, next } = watching(t)
   write('app/h.js', 'app/lib/l.js', 'app/a.js', 'app/b.js', 'c.mjs')
@@ -155,5 +169,8 @@ test('where the kernel tells nothing, somebody looks now and then', async (t) =>
   rmSync(join(cwd, 'gone.js'))
   await until(() => changes.size > 0, 'a change')
   t.strictSame([...changes].sort(), ['a.js', 'gone.js', 'new.js'])
+  writeFileSync(join(cwd, 'last.js'), '')
+  polled.look()
+  t.ok(changes.has('last.js'), 'and when asked to')
   t.equal(isRemote(cwd), false)
 })
