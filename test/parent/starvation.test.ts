@@ -2,10 +2,11 @@
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import t from 'tap'
 import { Starvation } from '../../src/parent/kids/starvation.js'
-import { pass, signal } from '../harness/processes.js'
+import { pass, signal, within } from '../harness/processes.js'
 
 t.test(
   'time without a core counts, time asleep, at work or stopped does not',
@@ -14,17 +15,21 @@ t.test(
     const start = async (program: string, ...args: string[]) => {
       const child = spawn(program, args)
       t.teardown(() => child.kill('SIGKILL'))
-      await once(child, 'spawn')
+      await within(once(child.stdout, 'data'), `${program} to run`)
       return child.pid as number
     }
-    const loops = [process.execPath, '-e', 'for (;;) {}'] as const
+    const loops = ['sh', '-c', 'echo; while :; do :; done'] as const
+    const waitsForThread = `new worker_threads.Worker('for (;;) {}', { eval: true }).on('online', () => {
+      console.log()
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0)
+    })`
     const starved = async (starvation: Starvation) => {
       starvation.next()
       const begun = performance.now()
       await pass(300)
       return starvation.next() / (performance.now() - begun)
     }
-    const sleeper = await start('sleep', '60')
+    const sleeper = await start('sh', '-c', 'echo; exec sleep 60')
     const asleep = new Starvation(() => sleeper, performance.now())
     t.ok((await starved(asleep)) < 0.5)
     t.notOk(asleep.isStopped)
@@ -32,12 +37,19 @@ t.test(
     t.ok((await starved(asleep)) < 0.5)
     t.ok(asleep.isStopped)
 
-    // Two that loop on one core, of which one has nearly nothing.
+    // All loop on one core, of which the first has nearly all.
     await start('taskset', '--cpu-list', '0', ...loops)
-    const poor = await start('taskset', '--cpu-list', '0', ...loops)
-    setPriority(poor, constants.priority.PRIORITY_LOW)
-    execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${poor}`])
-    t.ok((await starved(new Starvation(() => poor, performance.now()))) > 0.5)
+    const poor = {
+      'it loops': await start(...loops),
+      'it sleeps until a thread is done': await start(process.execPath, '-e', waitsForThread),
+    }
+    for (const [what, pid] of Object.entries(poor)) {
+      for (const thread of readdirSync(`/proc/${pid}/task`)) {
+        setPriority(Number(thread), constants.priority.PRIORITY_LOW)
+      }
+      execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${pid}`])
+      t.ok((await starved(new Starvation(() => pid, performance.now()))) > 0.5, what)
+    }
   },
 )
 

@@ -3,13 +3,15 @@
 import { performance } from 'node:perf_hooks'
 import { coreTimesOf } from '../../system/processes/core-wait.js'
 import { tracerOf } from '../../system/processes/process.js'
-import { statOf } from '../../system/processes/stat.js'
+import { hasReadyThread, statOf } from '../../system/processes/stat.js'
 
 export class Starvation {
   readonly #pid: () => number | undefined
   #at: number
   #ran = 0
   #waited = 0
+  /** Of all its threads. */
+  #cpu = 0
 
   constructor(pid: () => number | undefined, bornAt: number) {
     this.#pid = pid
@@ -24,9 +26,13 @@ export class Starvation {
     const { ran, waited } = coreTimesOf(pid) ?? { ran: stat.cpu, waited: 0 }
     const now = performance.now()
     const passed = now - this.#at
+    let time = waited - this.#waited
     // The kernel has not counted the present wait yet. Whoever owes an answer does not sleep, so all that it has not run it has waited.
-    const time = stat.state === 'R' ? passed - (ran - this.#ran) : waited - this.#waited
+    if (stat.state === 'R') time = passed - (ran - this.#ran)
+    // But it sleeps while other threads collect its garbage, and they may have no core either.
+    else if (hasReadyThread(pid)) time = Math.max(time, passed - (stat.cpu - this.#cpu))
     this.#at = now
+    this.#cpu = stat.cpu
     this.#ran = ran
     this.#waited = waited
     return Math.max(0, Math.min(passed, time))
