@@ -12,19 +12,28 @@ const ownBeat = 10
 /** Looks take this part of the time at most: on a busy machine the users need the core more. */
 const share = 0.05
 
-/** Totals over time: how long a process had waited when it was looked at. In milliseconds. */
+/** Totals over time, such as how long a process had waited when it was looked at. In milliseconds. */
 interface Course {
   readonly at: number[]
-  readonly waited: number[]
-  /** How long each of its threads had waited. They may end, and what they have waited still counts. */
-  readonly threads: Map<string, number>
+  readonly total: number[]
 }
 
+const courseFrom = (time: number): Course => ({ at: [time], total: [0] })
+
+interface Watched {
+  readonly waited: Course
+  readonly ran: Course
+  /** The same of each thread. They may end, and their time still counts. */
+  readonly threads: Map<string, Times>
+}
+
+type Times = [ran: number, waited: number]
+
 export class Cores {
-  readonly #courses = new Map<number, Course>()
+  readonly #processes = new Map<number, Watched>()
   #lastLook = now()
   /** While this process computes for one user, others wait for it, and not for a server. */
-  readonly #own: Course = { at: [now()], waited: [0], threads: new Map() }
+  readonly #own = courseFrom(now())
   readonly #ownTimer = setInterval(() => {
     const at = now()
     add(this.#own, at, Math.max(0, at - (this.#own.at.at(-1) ?? at) - ownBeat))
@@ -33,8 +42,11 @@ export class Cores {
    * For how long everybody has waited for others. A process may also wait for one that is not known here, such as one that is
    * just being started.
    */
-  readonly #machine: Course = { at: [now()], waited: [0], threads: new Map() }
+  readonly #machine = courseFrom(now())
   #lastFair = fairNow()
+  /** For how long the host of this virtual machine has had one of its cores. Whoever ran on it has not waited, says the kernel. */
+  readonly #host = courseFrom(now())
+  #lastStolen = stolen()
   #timer = setTimeout(() => this.#lookOn(), beat)
   readonly #watched = new Set<number>()
 
@@ -51,9 +63,20 @@ export class Cores {
 
   /** For how long between two times the processes were held up, all together. */
   lacked(from: number, to: number, pids: readonly number[]): number {
-    const courses = pids.map((pid) => (pid === process.pid ? this.#own : this.#courses.get(pid)))
-    const own = courses.reduce((sum, course) => sum + (course ? between(course, from, to) : 0), 0)
-    return Math.max(own, between(this.#machine, from, to))
+    const own = pids.reduce((sum, pid) => sum + between(this.#waitsOf(pid), from, to), 0)
+    return Math.max(own, between(this.#machine, from, to)) + between(this.#host, from, to)
+  }
+
+  /** What a process did between two times, in words: was it late itself, or was the machine? */
+  didOf(pid: number, from: number, to: number): string {
+    const [ran, waited] = [this.#processes.get(pid)?.ran, this.#waitsOf(pid)].map((course) =>
+      between(course, from, to).toFixed(0),
+    )
+    return `process ${pid} ran for ${ran} ms and had no core for ${waited} ms`
+  }
+
+  #waitsOf(pid: number): Course | undefined {
+    return pid === process.pid ? this.#own : this.#processes.get(pid)?.waited
   }
 
   #lookOn(): void {
@@ -69,41 +92,48 @@ export class Cores {
     const fair = fairNow()
     add(this.#machine, at, Math.max(0, at - last - (fair - this.#lastFair)))
     this.#lastFair = fair
+    const before = this.#lastStolen
+    this.#lastStolen = stolen()
+    add(this.#host, at, Math.max(0, ...this.#lastStolen.map((time, i) => time - (before[i] ?? 0))))
     for (const pid of this.#watched) {
-      let course = this.#courses.get(pid)
-      if (course === undefined) {
-        // It has begun since the last look.
-        course = { at: [last], waited: [0], threads: new Map() }
-        this.#courses.set(pid, course)
+      // It may have begun since the last look.
+      const watched = this.#processes.get(pid) ?? {
+        waited: courseFrom(last),
+        ran: courseFrom(last),
+        threads: new Map(),
       }
-      const more = waitedMore(pid, course.threads)
+      this.#processes.set(pid, watched)
+      const more = timesMore(pid, watched.threads)
       if (more === undefined) {
         // Nobody knows any more how long it had waited since the last look, which on a busy machine is a while ago.
-        add(course, at, at - last)
+        add(watched.waited, at, at - last)
         this.#watched.delete(pid)
         continue
       }
       for (const child of childrenOf(pid)) this.#watched.add(child)
-      add(course, at, more)
+      add(watched.ran, at, more[0])
+      add(watched.waited, at, more[1])
     }
   }
 }
 
 /** Only where something changes; the last look counts too. */
-function add({ at, waited }: Course, time: number, more: number): void {
+function add({ at, total }: Course, time: number, more: number): void {
   const count = at.length
-  const total = (waited[count - 1] ?? 0) + more
-  if (count > 1 && waited[count - 1] === total && waited[count - 2] === total) at[count - 1] = time
+  const sum = (total[count - 1] ?? 0) + more
+  if (count > 1 && total[count - 1] === sum && total[count - 2] === sum) at[count - 1] = time
   else {
     at.push(time)
-    waited.push(total)
+    total.push(sum)
   }
 }
 
-function between({ at, waited }: Course, from: number, to: number): number {
+function between(course: Course | undefined, from: number, to: number): number {
+  if (course === undefined) return 0
+  const { at, total } = course
   const before = Math.max(0, firstFrom(at, from) - 1)
   const after = Math.min(at.length - 1, firstFrom(at, to))
-  return Math.max(0, (waited[after] ?? 0) - (waited[before] ?? 0))
+  return Math.max(0, (total[after] ?? 0) - (total[before] ?? 0))
 }
 
 /** The first of the times, which are in order, that is not before this one. */
@@ -119,23 +149,29 @@ function firstFrom(times: readonly number[], time: number): number {
 }
 
 /**
- * For how many milliseconds more the threads of a process were ready to run, but did not; undefined once it has ended. The main
- * thread waits for others, for example when it reads a file.
+ * For how many milliseconds more the threads of a process ran, and were ready to run but did not; undefined once it has ended. The
+ * main thread waits for others, for example when it reads a file.
  */
-function waitedMore(pid: number, threads: Map<string, number>): number | undefined {
-  let more = 0
+function timesMore(pid: number, threads: Map<string, Times>): Times | undefined {
+  const more: Times = [0, 0]
   try {
     for (const thread of readdirSync(`/proc/${pid}/task`)) {
-      const [, text] = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1').split(' ')
-      const waited = Number(text) / 1e6
-      more += waited - (threads.get(thread) ?? 0)
-      threads.set(thread, waited)
+      const text = readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')
+      const times = text.split(' ').map((nanoseconds) => Number(nanoseconds) / 1e6) as Times
+      for (const i of [0, 1] as const) more[i] += times[i] - (threads.get(thread)?.[i] ?? 0)
+      threads.set(thread, times)
     }
   } catch {
     // A thread has just ended, or all have.
     if (lookAt(pid) === undefined) return undefined
   }
   return more
+}
+
+/** For each core, in milliseconds since the machine started: `steal` of proc(5). */
+function stolen(): number[] {
+  const lines = readFileSync('/proc/stat', 'latin1').matchAll(/^cpu\d+(?: \d+){7} (\d+)/gm)
+  return [...lines].map(([, ticks]) => Number(ticks) * 10)
 }
 
 function childrenOf(pid: number): number[] {

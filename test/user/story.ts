@@ -66,6 +66,7 @@ export function storyOf(
     ...(wait === undefined
       ? []
       : [`${wait.what} for ${wait.idle.toFixed(0)} ms between ${wait.span.map(at).join(' and ')}`]),
+    ...(wait?.did() ?? []),
     ...story.slice(0, mostLines).map(([time, line]) => `${at(time).padStart(8)} ${line}`),
   ].join('\n')
 }

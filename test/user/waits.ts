@@ -23,6 +23,8 @@ export interface Late {
   readonly span: Span
   /** Milliseconds without a reason. */
   readonly idle: number
+  /** What those did meanwhile who had to act, a sentence each. */
+  readonly did: () => string[]
 }
 
 interface Part {
@@ -49,7 +51,9 @@ export class Waits {
   late(most = allowance): Late[] {
     return this.#history.visits.flatMap((visited) => {
       const all = [...this.#partsOf(visited)].map((part) => {
-        return { visited, what: part.what, span: part.span, idle: this.#idle(part) }
+        const { what, span, by } = part
+        const did = () => by.map((pid) => this.#cores.didOf(pid, ...span))
+        return { visited, what, span, idle: this.#idle(part), did }
       })
       const worst = all.sort((a, b) => b.idle - a.idle)[0]
       return worst !== undefined && worst.idle > most ? [worst] : []
