@@ -1,5 +1,6 @@
 /** Clients that connect again and again, for rows in which something happens under load. */
 
+import assert from 'node:assert/strict'
 import { pass } from '../harness/processes.js'
 import type { AskedEnd } from './asked.js'
 import type { Server } from './server.js'
@@ -7,6 +8,8 @@ import type { Server } from './server.js'
 export interface Load {
   /** Ends it once nobody is waiting any more; tells how many ended how. */
   stop(): Promise<Record<AskedEnd, number>>
+  /** The same, and asserts that none has failed and that more than so many were served; tells how many. */
+  servedAll(moreThan: number): Promise<number>
 }
 
 /** So many at a time, until stopped; each asks the handler for the same, and thinks for up to so many milliseconds. */
@@ -29,11 +32,15 @@ export function load(server: Server, count: number, what = '', thinks = 0): Load
       if (thinks > 0) await pass(Math.random() * thinks)
     }
   })
-  return {
-    async stop() {
-      over = true
-      await Promise.all(loops)
-      return ends
-    },
+  const stop = async () => {
+    over = true
+    await Promise.all(loops)
+    return ends
   }
+  const servedAll = async (moreThan: number) => {
+    const { ok, ...others } = await stop()
+    assert.ok(ok > moreThan && !Object.values(others).some(Boolean), JSON.stringify(ends))
+    return ok
+  }
+  return { stop, servedAll }
 }

@@ -140,6 +140,12 @@ export class Server extends Started {
     return until(async () => (await this.client().ended) === 'ok', 'a client to be served', limit)
   }
 
+  /** The pid of the kid that holds a connection; settles once there is one. */
+  async busyKid(): Promise<number> {
+    const { kids } = await this.statusIs(({ states }) => states.busy === 1, 'a busy kid')
+    return kids.find(({ held }) => held === 1)?.pid as number
+  }
+
   /** Asserts that the same kids are there as at the beginning, and hold nothing. */
   async hasKept(kids: readonly number[]): Promise<void> {
     const { counters } = await this.statusIs(({ counters }) => counters.held === 0, 'rest')

@@ -8,13 +8,6 @@ import { limitGroup } from '../control-group.js'
 import { hostile, played } from '../kids.js'
 import { foreignKids, neverServes, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
-import type { Server } from '../server.js'
-
-/** The pid of the kid that holds a connection; settles once there is one. */
-async function busyKid(server: Server): Promise<number> {
-  const { kids } = await server.statusIs(({ states }) => states.busy === 1, 'a busy kid')
-  return kids.find(({ held }) => held === 1)?.pid as number
-}
 
 /** A kid dies with a connection: that one is lost and counted, another is served, and a new kid comes. */
 const busyDeaths = (['SIGKILL', 'SIGSEGV', 'SIGABRT', 'SIGBUS', 'abort'] as const).map(
@@ -28,7 +21,7 @@ const busyDeaths = (['SIGKILL', 'SIGSEGV', 'SIGABRT', 'SIGBUS', 'abort'] as cons
     async run(bed) {
       const server = await bed.serve({ kids: 2 })
       const client = server.client(how === 'abort' ? how : 'hold 60000')
-      if (how !== 'abort') await signal(await busyKid(server), how)
+      if (how !== 'abort') await signal(await server.busyKid(), how)
       const end = await client.ended
       assert.ok(['rst', 'eof'].includes(end), `its client ended with ${end}`)
       assert.equal(await server.client().ended, 'ok')
@@ -203,7 +196,7 @@ export const deaths: readonly Row[] = [
     async run(bed) {
       const server = await bed.serve({ kids: 2 }, { mayEnd: ['SIGKILL'] })
       const client = server.client('spin')
-      await busyKid(server)
+      await server.busyKid()
       const kids = server.kids
       const begun = performance.now()
       server.signal('SIGKILL')

@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
+import { unreaped } from '../../harness/at-the-end.js'
 import { isAlive, lookAt, pass, signal, until } from '../../harness/processes.js'
 import { fixture } from '../../harness/started.js'
 import type { Bed } from '../bed.js'
@@ -130,10 +131,9 @@ export const processesAround: readonly Row[] = [
       const siblings = `python3 ${fixture('programs/leaves-siblings.py')} 500`
       const kid = `${siblings} ${process.execPath} ${fixture('kids/behaves.js')}`
       const server = await bed.command(['--kid', kid, '--kids', '1', '--ready-timeout', '1m'])
-      const dead = () => childrenOf(server).filter((pid) => lookAt(pid)?.state === 'Z')
       const begun = performance.now()
       assert.equal(await server.client().ended, 'ok')
-      await until(() => dead().length === 0, 'all of them to be reaped')
+      assert.deepEqual(await unreaped(server.pid), [], 'all of them are reaped')
       bed.figures['500 dead siblings of a kid are reaped after'] = performance.now() - begun
       await server.logged(/^reaped dead processes that are no kids: \d+$/)
     },
@@ -149,7 +149,7 @@ export const processesAround: readonly Row[] = [
       const server = await bed.serve({ kids: 2 }, { prefix })
       const foreign = () => {
         const own = server.events('spawn').map(({ pid }) => pid)
-        return childrenOf(server).find((pid) => !own.includes(pid))
+        return server.kids.find((pid) => !own.includes(pid))
       }
       const child = foreign()
       assert.ok(child, 'the parent has a child that is no kid')
@@ -161,9 +161,3 @@ export const processesAround: readonly Row[] = [
     },
   },
 ]
-
-/** All children of a server, dead ones too. */
-function childrenOf({ pid }: Server): number[] {
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1')
-  return children.trim().split(' ').map(Number)
-}

@@ -55,13 +55,10 @@ export const restarts: readonly Row[] = [
         for (let time = 1; time <= times; time++) {
           const old = server.pid
           server.signal(signal)
-          await until(() => server.lines(good).length >= time, `${change} ${time}`, 60_000)
+          await server.logged(good, time, 60_000)
           if (change === 'upgrade') await until(() => !isAlive(old), 'the old parent to end')
         }
-        const { ok, ...others } = await traffic.stop()
-        assert.ok(ok > 64, `${ok} were served`)
-        assert.deepEqual(Object.values(others), [0, 0, 0, 0, 0], JSON.stringify(others))
-        bed.figures['served over the upgrades'] = ok
+        bed.figures['served over the upgrades'] = await traffic.servedAll(64)
         await server.stop()
       },
     },
@@ -80,8 +77,7 @@ export const restarts: readonly Row[] = [
         server.signal(changes[change].signal)
         await server.logged(changes[change].bad, 1, 40_000)
         await failsToChange(bed, server, old)
-        const { ok, ...others } = await traffic.stop()
-        assert.deepEqual(Object.values(others), [0, 0, 0, 0, 0], `${ok}, ${JSON.stringify(others)}`)
+        await traffic.servedAll(0)
         assert.match(server.stderr, /I am broken/)
       },
     },
@@ -177,9 +173,7 @@ export const restarts: readonly Row[] = [
       writeFileSync(config, '{ kids: ')
       server.signal('SIGHUP')
       await server.logged(/^no reload: /, 2)
-      const { ok, ...others } = await traffic.stop()
-      assert.ok(ok > 0, `${ok} were served`)
-      assert.deepEqual(Object.values(others), [0, 0, 0, 0, 0])
+      await traffic.servedAll(0)
       assert.deepEqual(server.kids.sort(), kids)
     },
   },

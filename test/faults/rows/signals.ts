@@ -201,9 +201,7 @@ export const signals: readonly Row[] = [
       for (const pid of [parent, ...kids]) send(pid, 'SIGHUP')
       // Kids ignore it, for the parent it is a reload as any.
       await until(() => !kids.some(isAlive) && server.kids.length === 2, 'new kids', 20_000)
-      const { ok, ...others } = await traffic.stop()
-      assert.ok(ok > 0, 'some were served')
-      assert.deepEqual(Object.values(others), [0, 0, 0, 0, 0])
+      await traffic.servedAll(0)
       assert.ok(isAlive(parent), 'the parent lives')
     },
   },

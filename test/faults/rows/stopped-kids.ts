@@ -50,8 +50,7 @@ export const stoppedKids: readonly Row[] = [
     async run(bed) {
       const server = await bed.serve({ kids: 2, connectionTimeout: 1_000 })
       const client = server.client('never')
-      const { kids } = await server.statusIs(({ states }) => states.busy === 1, 'a busy kid')
-      await signal(kids.find(({ held }) => held === 1)?.pid as number, 'SIGSTOP')
+      await signal(await server.busyKid(), 'SIGSTOP')
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
       assert.notEqual(await client.ended, 'ok')
       const { counters } = await server.status()
@@ -68,8 +67,7 @@ export const stoppedKids: readonly Row[] = [
     async run(bed) {
       const server = await bed.serve({ kids: 2 })
       const client = server.client('keep')
-      const { kids } = await server.statusIs(({ states }) => states.busy === 1, 'a busy kid')
-      const victim = kids.find(({ held }) => held === 1)?.pid as number
+      const victim = await server.busyKid()
       await signal(victim, 'SIGSTOP')
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
       // Longer than acceptTimeout: it holds no order.
