@@ -54,12 +54,10 @@ function withWorker(
 
 /** Which service what asks. */
 const isAsked: Record<string, Server> = {
-  ...{ socket: service, 'next question': service, https: secureService, fetch: secureService },
+  ...{ socket: service, 'next question': service, 'unread answer': service },
+  ...{ https: secureService, fetch: secureService },
 }
-for (const what of [
-  ...['timer', 'steps', 'file', 'computes'],
-  ...['socket', 'next question', 'https', 'fetch'],
-]) {
+for (const what of ['timer', 'steps', 'file', 'computes', ...Object.keys(isAsked)]) {
   withWorker(
     `what a program does after its response is finished: ${what}`,
     {},

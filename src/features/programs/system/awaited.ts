@@ -1,5 +1,6 @@
 /** Finds the connections on which this process waits for an answer, whoever has opened them. Asked when a kid is to leave. */
 
+import { performance } from 'node:perf_hooks'
 import { binding } from '../../../system/binding.js'
 import { pollEnd } from '../../../system/descriptors.js'
 import { namesIn } from '../../../system/processes/proc.js'
@@ -30,6 +31,9 @@ const words = {
 }
 const length = 40
 
+/** Of the kernel's clock, in milliseconds. */
+const longestStep = 10
+
 /** Probes of a connection that rests are acknowledged too. They come a second after its last data at the earliest. */
 const probedAfter = 1_000
 
@@ -51,14 +55,21 @@ export interface Awaited {
   readonly remotePort: number
 }
 
-/** The TCP connections on which this process has spoken last. None if the system does not tell (Linux does). */
-export function awaitedAnswers(): Awaited[] {
+/**
+ * The TCP connections on which this process has spoken last, or has not read yet what has come after `since`, a time of
+ * `performance.now()`. What is older, it does not want to read. None if the system does not tell (Linux does).
+ */
+export function awaitedAnswers(since = Number.POSITIVE_INFINITY): Awaited[] {
   const found: Awaited[] = []
   for (const name of namesIn('/proc/self/fd')) {
     const fd = Number(name)
+    // In this order, an answer is either awaited or unread, whenever it comes.
+    const isOpen = pollEnd(fd) === 'open'
     const conversation = conversationAt(fd)
-    if (conversation === undefined || !waitsForAnswer(conversation)) continue
-    if (pollEnd(fd) !== 'open') continue
+    if (conversation === undefined) continue
+    const isNew = conversation.received <= performance.now() - since + longestStep
+    const isUnread = isNew && binding.pollIn(fd) > 0
+    if (!isUnread && !(isOpen && waitsForAnswer(conversation))) continue
     const ends = connectionEnds(fd)
     if (ends === 'gone' || ends.local.family === 'unix' || ends.remote.family === 'unix') continue
     const { host: remoteHost, port: remotePort } = ends.remote

@@ -54,20 +54,22 @@ export class UnfinishedWork {
     for (;;) {
       // Not before: to look takes time itself.
       this.#computes()
+      const since = performance.now()
       await new Promise((resolve) => setTimeout(resolve, lookEvery).unref())
       const isComputing = this.#computes()
       const left = latest - performance.now()
-      const found = this.#look(Math.max(0, left))
+      const found = this.#look(Math.max(0, left), since)
       if (left <= 0 || (found.length === 0 && !isComputing)) return found
     }
   }
 
-  #look(left: number): Work[] {
+  /** `since`: the event loop has read all that had come by then. */
+  #look(left: number, since: number): Work[] {
     const timers = this.#timers.count(left)
     const requests = process.getActiveResourcesInfo().filter((kind) => isRequest.test(kind)).length
     // The parent looks into a kid that hangs.
     const ofDebugger = Number(new URL(url() ?? 'ws://none').port)
-    const awaited = [...awaitedAnswers(), ...this.#requests.awaited]
+    const awaited = [...awaitedAnswers(since), ...this.#requests.awaited]
     const answers = new Map(awaited.map((each) => [nameOf(each), each]))
     for (const [name, { localPort }] of answers) {
       if (this.#ports.has(localPort) || localPort === ofDebugger || this.#before.has(name))
