@@ -15,10 +15,11 @@ import { get } from './features/http/serving.js'
 import { request as scgiRequest } from './features/scgi/requests.js'
 import { Serving } from './features/scgi/serving.js'
 import { complaints } from './harness/complaints.js'
+import { shortDirectory } from './harness/places.js'
 import { until, within } from './harness/processes.js'
 import { freePorts, printed, Run, serve } from './harness/run.js'
 import { command } from './harness/started.js'
-import { accepting, peerDirectory, startPeer, without } from './process/peers.js'
+import { startPeer, without } from './process/peers.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
@@ -250,7 +251,7 @@ t.test(
     skip: without('nginx'),
   },
   async (t) => {
-    const directory = peerDirectory(t)
+    const directory = shortDirectory(t)
     const socket = join(directory, 'http')
     const conf = readFileSync(join(root, 'examples/scgi/nginx.conf'), 'utf8')
       .replace('127.0.0.1:8080', `unix:${socket}`)
@@ -260,11 +261,11 @@ t.test(
     const listen = ['--protocol', 'scgi', '--listen', `unix:${directory}/scgi`]
     const server = await start(t, [...handlerOf('scgi'), ...listen])
     const nginx = startPeer(t, 'nginx', ['-p', directory, '-c', file, '-e', 'stderr'])
-    await accepting(socket, nginx)
+    await nginx.listens(socket)
     t.match(await bodyOf(socket, '/env?a=b'), /^CONTENT_LENGTH: "0"\n.*^QUERY_STRING: "a=b"$/ms)
     t.equal(await bodyOf(socket, { path: '/upper', body: 'hello\n' }), 'HELLO\n')
     t.match(await ask(socket, '/other'), { status: 404, text: /^no \/other\n$/ })
-    await nginx.stop()
+    await nginx.endBy('SIGKILL')
     await end(t, server)
   },
 )
@@ -357,7 +358,7 @@ t.test(
     const [start = ''] = settings('preforkd.service', 'ExecStart')
     const flags = unitFlags(start)
     flags[flags.indexOf('--handler') + 1] = join(root, 'examples/echo/handler.js')
-    const control = join(peerDirectory(t), 'control')
+    const control = join(shortDirectory(t), 'control')
     flags[flags.indexOf('--control') + 1] = control
     const handed = ['-l', `127.0.0.1:${port}`, `--fdname=${name}`]
     const server = new Run(t, [...handed.slice(1), process.execPath, command, ...flags], {

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { ask } from '../clients/http.js'
 import { Client } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { fixture, freePorts, Run } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 /** One of the programs answers without HTTP. */
 const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
@@ -30,7 +30,7 @@ const programs: Readonly<Record<string, string>> = {
 }
 
 test('a program has the places that it opens, its arguments and its processes', async (t) => {
-  const directory = peerDirectory(t)
+  const directory = shortDirectory(t)
   mkdirSync(join(directory, 'folder'))
   for (const [name, text] of Object.entries(programs)) writeFileSync(join(directory, name), text)
   const port = `${await freePorts()}`

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { complaints } from '../harness/complaints.js'
 import { fairNow } from '../harness/fair-time.js'
+import { shortDirectory } from '../harness/places.js'
 import { isAlive, lookAt, pass, signal, until } from '../harness/processes.js'
 import { fixture, Run, type RunOptions, serve } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
@@ -100,7 +100,7 @@ test('TERM while it starts leaves nothing', async (t) => {
 
 /** A copy of Node.js that may listen on port 80 whoever runs it; undefined if it cannot be made here. */
 function privilegedNode(t: Test): string | undefined {
-  const directory = peerDirectory(t)
+  const directory = shortDirectory(t)
   chmodSync(directory, 0o755)
   const node = join(directory, 'node')
   copyFileSync(process.execPath, node)

@@ -4,11 +4,11 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { bodyOf } from '../clients/http.js'
+import { shortDirectory } from '../harness/places.js'
 import { fixture, printed, Run, refused } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 test('the programs of pm2 run with the configuration that is made of its file', async (t) => {
-  const cwd = peerDirectory(t)
+  const cwd = shortDirectory(t)
   cpSync(fixture('pm2'), cwd, { recursive: true })
   const made = await printed(t, ['migrate', 'ecosystem.config.cjs', '--env', 'production'], { cwd })
   writeFileSync(join(cwd, 'preforkd.config.mjs'), made)

@@ -4,9 +4,9 @@ import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { fixture, Run, serve } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
-import { peerDirectory } from '../process/peers.js'
 
 const tsx = fileURLToPath(import.meta.resolve('tsx'))
 
@@ -20,7 +20,7 @@ const marks = (name: string) => `(globalThis.marks ??= []).push('${name}')\n`
 
 /** A directory of which another user may read all, with modules that leave marks and a handler that tells of them. */
 function place(t: Test): string {
-  const cwd = peerDirectory(t)
+  const cwd = shortDirectory(t)
   chmodSync(cwd, 0o755)
   writeFileSync(join(cwd, 'h.mjs'), tells)
   writeFileSync(join(cwd, 'a.mjs'), marks('a'))

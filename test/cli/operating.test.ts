@@ -1,20 +1,13 @@
 /** The command with a configuration file, a log file and a pid file, and what it does instead of serving. */
 
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { defaultText, textNames } from '../../src/options/registry.js'
 import { Client } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { offspring, signal, until } from '../harness/processes.js'
 import { printed, Run, type RunOptions, refused } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 /** Answers with a word, after a line of its own logger that claims to be from another server. */
 const says = (word: string) => `export default (socket, kid) => {
@@ -25,7 +18,7 @@ const says = (word: string) => `export default (socket, kid) => {
 
 /** A place with a handler that says `one` and a configuration file with these options. */
 function place(t: Test, options: object = {}) {
-  const cwd = realpathSync(peerDirectory(t))
+  const cwd = shortDirectory(t)
   const at = (name: string) => join(cwd, name)
   const configure = (more: object) =>
     writeFileSync(

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { ask } from '../clients/http.js'
 import type { Where } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { fixture, freePorts, Run } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 /** The body of the answer over a new connection, or what became of it instead. */
 async function says(where: Where, path = '/'): Promise<string> {
@@ -43,7 +43,7 @@ test('a port for all kids, one for each, and one that is opened later', async (t
 
 test('after a reload, new code listens elsewhere: at another port, and at a path that it deletes first', async (t) => {
   const port = await freePorts(2)
-  const cwd = peerDirectory(t)
+  const cwd = shortDirectory(t)
   const path = join(cwd, 'app.sock')
   const write = (at: number) =>
     writeFileSync(

@@ -4,9 +4,9 @@ import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { checkRefuses, fixture, Run, refused, serve } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
-import { peerDirectory } from '../process/peers.js'
 
 /** What a user may have written, by the names of the files. */
 const files: Readonly<Record<string, string>> = {
@@ -36,7 +36,7 @@ const files: Readonly<Record<string, string>> = {
 
 /** A directory with these files, whose name a shell would have in quotes. */
 function place(t: Test): string {
-  const path = join(peerDirectory(t), 'a \u0142 b')
+  const path = join(shortDirectory(t), 'a \u0142 b')
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(dirname(join(path, name)), { recursive: true })
     writeFileSync(join(path, name), text)
@@ -168,7 +168,7 @@ test('a handler whose setup never finishes lets no kid start', async (t) => {
 })
 
 test('if the working directory has gone, the command says so', async (t) => {
-  const cwd = join(peerDirectory(t), 'gone')
+  const cwd = join(shortDirectory(t), 'gone')
   mkdirSync(cwd)
   const flags = ['-c', 'rmdir "$1" && shift && exec "$@"', 'sh', cwd, process.execPath]
   const run = new Run(t, ['--check', '--handler', './h.js'], { cwd, node: 'sh', flags })
@@ -177,7 +177,7 @@ test('if the working directory has gone, the command says so', async (t) => {
 })
 
 test('what another user may not do is refused', { skip: noOtherUser }, async (t) => {
-  const directory = peerDirectory(t)
+  const directory = shortDirectory(t)
   const secret = join(directory, 'secret.mjs')
   writeFileSync(secret, files['good.mjs'] as string)
   chmodSync(secret, 0o600)

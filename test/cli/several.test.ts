@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { Client } from '../clients/tcp.js'
 import { serviceManager } from '../features/service/service-manager.js'
+import { shortDirectory } from '../harness/places.js'
 import { pass, until } from '../harness/processes.js'
 import { checkRefuses, fixture, Run } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
-import { peerDirectory } from '../process/peers.js'
 
 const handler = fixture('handlers/says-its-pid.js')
 const server = (name: string, more = {}) => ({
@@ -124,7 +124,7 @@ test('TERM to the whole group drops no client, not even of a server that a reloa
 test('reload and stop without a name mean all servers of the file', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('api')])
-  const directory = peerDirectory(t)
+  const directory = shortDirectory(t)
   chmodSync(directory, 0o777)
   // Root sees the servers of other tests, too.
   const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}

@@ -3,13 +3,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { printed, Run, refused } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 const load = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
 
 test('a table has a line for each choice, and a picture too', async (t) => {
-  const cwd = peerDirectory(t)
+  const cwd = shortDirectory(t)
   const choices = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
   const table = await printed(t, ['simulate', ...load, '--cores', '2', ...choices], { cwd })
   const lines = table.trimEnd().split('\n')
@@ -23,7 +23,7 @@ test('a table has a line for each choice, and a picture too', async (t) => {
 })
 
 test('the smallest pool for a target is named, with its memory', async (t) => {
-  const cwd = peerDirectory(t)
+  const cwd = shortDirectory(t)
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
   const found = await printed(t, ['simulate', ...load, ...target, '--memory', '60MB'], { cwd })

@@ -1,17 +1,16 @@
 /** The command with `--watch`: which files it reloads for, and that programs do not notice how it knows them. */
 
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Test, test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { serve } from '../harness/run.js'
 
 type Files = Readonly<Record<string, string>>
 
 /** Starts a server with `--watch` in a folder with these files. */
 async function start(t: Test, files: Files, args: readonly string[]) {
-  const cwd = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(cwd, { recursive: true, force: true }))
+  const cwd = shortDirectory(t)
   const write = (added: Files) => {
     for (const [name, text] of Object.entries(added)) {
       mkdirSync(dirname(join(cwd, name)), { recursive: true })

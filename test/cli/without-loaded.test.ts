@@ -5,16 +5,16 @@ import { openSync, readlinkSync, writeFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { offspring, until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 
 const skip = process.platform !== 'linux' && 'only Linux can do that'
 
 /** An exporter, as tracers have one: each process that loads it listens at a socket of its own. */
 function exporter(t: Test) {
   // The path of a socket is short.
-  const cwd = peerDirectory(t)
+  const cwd = shortDirectory(t)
   writeFileSync(
     join(cwd, 'tracer.cjs'),
     "require('node:net').createServer().listen(__dirname + '/' + process.pid).unref()",

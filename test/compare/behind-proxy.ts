@@ -1,6 +1,6 @@
 /** Benches: an app as it is behind a proxy, which keeps its connections, while requests block and while its processes are replaced. */
 
-import { atPort } from '../harness/places.js'
+import { placeOf } from '../clients/tcp.js'
 import { pass } from '../harness/processes.js'
 import { Clients } from '../outside/clients.js'
 import type { Arguments } from './arguments.js'
@@ -89,7 +89,7 @@ export async function reloads(given: Arguments): Promise<void> {
           [`${times} processes told to end`, endOne],
         ] as const) {
           const plan = { rate: 100, seconds: 120, keeps: true, posts: 1 }
-          const clients = new Clients({ to: [atPort(front.port)], ...plan })
+          const clients = new Clients({ to: [placeOf(front.port)], ...plan })
           for (let i = 0; i < times; i++) {
             await pass(between)
             await act?.()

@@ -6,7 +6,7 @@ import { ClientProcess } from '../../src/tools/herd/lab/client-process.js'
 import type { LabLoad, LabLoadResult, Requests } from '../../src/tools/herd/lab/lab-load.js'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { now } from '../clients/http.js'
-import { atPort } from '../harness/places.js'
+import { placeOf } from '../clients/tcp.js'
 import { Clients, type Plan } from '../outside/clients.js'
 import type { Figures } from './contest.js'
 import type { Size } from './servers.js'
@@ -149,7 +149,7 @@ export async function askKept(
   { seconds, settle, ...plan }: Pick<Plan, 'rate' | 'seconds' | 'slow'> & { settle: number },
 ): Promise<Figures> {
   const begun = now()
-  const to = [atPort(served.port)]
+  const to = [placeOf(served.port)]
   const clients = new Clients({ ...plan, to, seconds: settle + seconds, keeps: true })
   await clients.finish()
   const { entries } = clients.ledger

@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { readOrEmpty } from '../../src/system/processes/proc.js'
 import { ask } from '../clients/http.js'
-import { atPort, freePort } from '../harness/places.js'
+import { placeOf } from '../clients/tcp.js'
+import { freePort } from '../harness/places.js'
 import type { Arguments } from './arguments.js'
 import { type Figures, hold } from './contest.js'
 import { beside, type Running, startPreforkd } from './servers.js'
@@ -58,7 +59,7 @@ export async function costs(given: Arguments): Promise<void> {
       use(async (server) => {
         for (let asked = 0; asked < 4 * 1_000; asked += together) {
           const some = Array.from({ length: together }, () =>
-            ask(atPort(server.port), { path: '/fast' }),
+            ask(placeOf(server.port), { path: '/fast' }),
           )
           await Promise.all(some)
         }

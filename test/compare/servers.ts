@@ -9,7 +9,8 @@ import {
   launchEnvironment,
 } from '../../src/system/processes/launcher.js'
 import { costOfAll } from '../../src/tools/herd/counters.js'
-import { atPort, freePort, portOf } from '../harness/places.js'
+import { portOf } from '../clients/tcp.js'
+import { freePort } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { Started } from '../harness/started.js'
 import type { Arguments } from './arguments.js'
@@ -53,7 +54,7 @@ export async function startProgram(
 ): Promise<Running> {
   const port = await freePort()
   return start(wordsFor(port), { ...env, PORT: `${port}` }, async (started) => {
-    await started.listens(atPort(port))
+    await started.listens(port)
     return port
   })
 }

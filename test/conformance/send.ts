@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { ask } from '../clients/http.js'
-import { atPort } from '../harness/places.js'
+import { placeOf } from '../clients/tcp.js'
 import type { Probe } from './probe.js'
 
 /** What a server made of a probe. */
@@ -57,7 +57,7 @@ async function silence(clients: readonly Client[], port: number): Promise<void> 
   let silent = 0
   for (let turn = 0; turn < mostTurns && silent < turns; turn++) {
     const before = heard()
-    await ask(atPort(port), { path: '/', timeout: patience })
+    await ask(placeOf(port), { path: '/', timeout: patience })
     silent = heard() === before ? silent + 1 : 0
   }
 }

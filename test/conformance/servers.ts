@@ -1,8 +1,8 @@
 /** The same app served in two ways, each in a process of its own: by its framework, and by kids of preforkd. */
 
 import { fileURLToPath } from 'node:url'
+import { portOf } from '../clients/tcp.js'
 import { wrongWithStop } from '../harness/at-the-end.js'
-import { portOf } from '../harness/places.js'
 import { command, Started } from '../harness/started.js'
 
 export const appNames = ['function', 'early', 'express', 'fastify', 'koa'] as const

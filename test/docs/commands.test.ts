@@ -3,9 +3,9 @@
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { within } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
-import { peerDirectory } from '../process/peers.js'
 import { pages, root } from './pages.js'
 
 /** How many blocks run at once, and how long one may take, in milliseconds. */
@@ -77,7 +77,7 @@ function filesOf(page: string): Map<string, string> {
 
 /** Makes a folder in which a reader of the page could be, with preforkd installed. */
 function folderFor(t: Test, page: string): string {
-  const folder = peerDirectory(t)
+  const folder = shortDirectory(t)
   const srv = join(folder, 'srv')
   mkdirSync(join(srv, 'node_modules/.bin'), { recursive: true })
   symlinkSync(join(root, 'node_modules/tsx'), join(srv, 'node_modules/tsx'))

@@ -1,9 +1,8 @@
 /** What must hold at the end of any server. Whatever does not becomes a sentence. */
 
-import { readdirSync } from 'node:fs'
 import type { ServerStatus, StatusCounters } from 'preforkd'
 import { complaints } from './complaints.js'
-import { lookAt, until } from './processes.js'
+import { until, zombies } from './processes.js'
 import type { Started } from './started.js'
 
 /** What must be so, and what to say if it is not. */
@@ -57,13 +56,7 @@ export function wrongWithLastStatus({ counters, kids, states }: ServerStatus): s
 
 /** Dead processes that their parent does not reap; of these, if it has others that are not its kids. */
 export function unreaped(parent: number, among?: readonly number[], limit?: number) {
-  const zombie = (pid: number) => {
-    const found = lookAt(pid)
-    const isOne = found?.state === 'Z' && found.parent === parent
-    return isOne ? [`${pid} ${found.name} is a zombie`] : []
-  }
-  const pids = () => among ?? readdirSync('/proc').map(Number).filter(Number.isInteger)
-  return lasting(() => pids().flatMap(zombie), limit)
+  return lasting(() => zombies(parent, among), limit)
 }
 
 /** Processes that outlive a server. */

@@ -1,26 +1,12 @@
-/** Where servers listen: addresses as they are logged, and ports that are free. */
+/** Where servers listen: ports that are free, and folders for sockets. */
 
 import { once } from 'node:events'
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Test } from 'tap'
 import { connectTo, type Place } from '../clients/tcp.js'
-
-/** A port on loopback. */
-export function atPort(port: number): Place {
-  return { kind: 'tcp', name: '', host: '127.0.0.1', port }
-}
-
-/** An address as preforkd names it. */
-export function placeOf(address: string): Place {
-  if (address.startsWith('unix:')) return { kind: 'unix', name: '', path: address.slice(5) }
-  const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
-  return { kind: 'tcp', name: '', host, port: Number(port) }
-}
-
-/** @throws Error if it is a Unix socket */
-export function portOf(place: Place): number {
-  if (place.kind === 'unix') throw new Error(`${place.path} has no port`)
-  return place.port
-}
 
 /** Whether somebody listens there. */
 export async function accepts(place: Place): Promise<boolean> {
@@ -46,4 +32,11 @@ export async function freePorts(count = 1): Promise<number> {
       return first
   }
   throw new Error(`no ${count} free ports in a row`)
+}
+
+/** An empty directory with a path short enough for sockets, which tap's own testdir is not; removed after the test. */
+export function shortDirectory(t: Test): string {
+  const directory = realpathSync(mkdtempSync(join(tmpdir(), 'preforkd-')))
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  return directory
 }

@@ -53,11 +53,11 @@ export function isAlive(pid: number): boolean {
   return found !== undefined && !['Z', 'X'].includes(found.state)
 }
 
-/** Dead processes of ours that nobody has reaped, with what they ran. */
-export function zombies(): string[] {
-  return allPids().flatMap((pid) => {
+/** Dead processes that their parent has not reaped; of these, if it has others that do not matter. */
+export function zombies(parent = process.pid, among: readonly number[] = allPids()): string[] {
+  return among.flatMap((pid) => {
     const found = lookAt(pid)
-    return found?.state === 'Z' && found.parent === process.pid ? `${pid} ${found.name}` : []
+    return found?.state === 'Z' && found.parent === parent ? `${pid} ${found.name} is a zombie` : []
   })
 }
 

@@ -12,8 +12,6 @@ export { freePorts } from './places.js'
 export { fixture, type Ready } from './started.js'
 
 export interface RunOptions extends StartOptions {
-  /** Starts it with this descriptor open, as a careless program might. */
-  readonly stray?: number
   /** Flags of Node.js itself. */
   readonly flags?: readonly string[]
   /** Another program than the command. */
@@ -24,9 +22,8 @@ export interface RunOptions extends StartOptions {
 
 export class Run extends Started {
   constructor(t: Test, args: readonly string[], options: RunOptions = {}) {
-    const { stray, flags = [], program = command, node = process.execPath } = options
-    const inherits = { ...(stray === undefined ? {} : { [stray]: 0 }), ...options.inherits }
-    super([node, ...flags, program, ...args], { ...options, inherits })
+    const { flags = [], program = command, node = process.execPath } = options
+    super([node, ...flags, program, ...args], options)
     t.teardown(() => this.killAll())
   }
 

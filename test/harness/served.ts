@@ -1,8 +1,7 @@
 /** Runs a test against a server in this process, and sees at its end that nothing is left and everything adds up. */
 
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import {
@@ -15,6 +14,7 @@ import { type Test, test } from 'tap'
 import { Client, type ClientOptions, type Outcome } from '../clients/tcp.js'
 import { isAtRest, unreaped, wrongWithLastStatus } from './at-the-end.js'
 import { complaints } from './complaints.js'
+import { shortDirectory } from './places.js'
 import { whyNotHere } from './posix-only.js'
 import { descriptorsOf, isAlive, until, within } from './processes.js'
 import { fixture, type LogLine } from './started.js'
@@ -65,9 +65,7 @@ export function handler(name: string): PreforkerOptions {
 
 /** A path for a Unix socket, short enough for one, in a directory that is removed after the test. */
 export function socketPath(t: Test): string {
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-  return join(directory, 's')
+  return join(shortDirectory(t), 's')
 }
 
 // libuv opens a descriptor with the first stream of a process, and keeps it. It is no leak of a server.

@@ -4,7 +4,8 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
 import type { Place } from '../clients/tcp.js'
-import { accepts, placeOf } from './places.js'
+import { placeOf } from '../clients/tcp.js'
+import { accepts } from './places.js'
 import { offspring, until, withEnvironment, within } from './processes.js'
 
 /** The built command. */
@@ -138,7 +139,8 @@ export class Started {
   }
 
   /** The same for a program that does not say so. */
-  listens(place: Place): Promise<void> {
+  listens(where: Place | number | string): Promise<void> {
+    const place = placeOf(where)
     return this.#until(() => accepts(place), `a listener at ${JSON.stringify(place)}`)
   }
 

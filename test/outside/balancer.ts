@@ -1,8 +1,7 @@
 /** HAProxy or nginx as examples/hosts has them, and what HAProxy says of the hosts. */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { Client } from '../clients/tcp.js'
-import { placeOf } from '../harness/places.js'
+import { Client, placeOf } from '../clients/tcp.js'
 import { until } from '../harness/processes.js'
 import type { Started } from '../harness/started.js'
 import type { ServerName } from './host.js'

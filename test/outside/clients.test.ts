@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { test } from 'tap'
 import { now } from '../clients/http.js'
-import { atPort } from '../harness/places.js'
+import { placeOf } from '../clients/tcp.js'
 import { Clients } from './clients.js'
 import { foundBy } from './ledger.js'
 
@@ -23,7 +23,7 @@ void test('what a server does wrong is counted, and explained only by harm', asy
   await once(server, 'listening')
   t.teardown(() => server.close())
   const { port } = server.address() as AddressInfo
-  const to = [atPort(port)]
+  const to = [placeOf(port)]
   const from = now()
   const clients = new Clients({ to, rate: 50, seconds: 60, keeps: true, posts: 3, echoes: true })
   await clients.get(40, 'answers', ({ release, isKept }) => release === 'old' && isKept === true)

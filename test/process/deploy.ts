@@ -1,11 +1,12 @@
 /** A command under a load that does not end while it is reloaded, upgraded and stopped; used by the tests of signals. */
 
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
-import { Client, type Outcome, placeOf } from '../clients/tcp.js'
+import { Ledger } from '../clients/ledger.js'
+import { Client, placeOf } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { isAlive, offspring, pass, until, within } from '../harness/processes.js'
 import { Run, type RunOptions } from '../harness/run.js'
 
@@ -19,12 +20,13 @@ export function version(name: string): string {
 
 /** A directory that a server is deployed to; removed after the test. */
 export class Deploy {
-  readonly directory = realpathSync(mkdtempSync(join(tmpdir(), 'preforkd-')))
-  readonly handler = this.path('handler.mjs')
+  readonly directory: string
+  readonly handler: string
 
   constructor(t: Test, text = version('one')) {
+    this.directory = shortDirectory(t)
+    this.handler = this.path('handler.mjs')
     this.write(text)
-    t.teardown(() => rmSync(this.directory, { recursive: true, force: true }))
   }
 
   path(name: string): string {
@@ -40,8 +42,6 @@ export class Deploy {
 export class Signalled {
   readonly run: Run
   readonly clients: Clients
-  /** Nobody is left who could say anything. */
-  #closed = false
 
   constructor(t: Test, args: readonly string[], socket?: string, how?: RunOptions) {
     const listen = socket === undefined ? '127.0.0.1:0' : `unix:${socket}`
@@ -49,9 +49,6 @@ export class Signalled {
     this.clients = new Clients(() => placeOf(socket ?? this.run))
     // A test that fails does not get as far as to end them.
     t.teardown(() => this.clients.stop())
-    void this.run.ended.then(() => {
-      this.#closed = true
-    })
   }
 
   /** One that is up. */
@@ -68,15 +65,7 @@ export class Signalled {
 
   /** Settles once so many lines of the log match, of whatever parent. */
   async said(pattern: RegExp, count = 1): Promise<string> {
-    await until(
-      () => this.#closed || this.lines(pattern).length >= count,
-      `${count} log lines like ${pattern}`,
-    ).catch((error: Error) => {
-      throw new Error(`${error.message}:\n${this.run.stderr}`)
-    })
-    const line = this.lines(pattern)[count - 1]
-    if (line === undefined) throw new Error(`ended without ${pattern}:\n${this.run.stderr}`)
-    return line
+    return (await this.run.logged(pattern, count)).msg
   }
 
   /** The pid of the parent that was last ready. */
@@ -125,7 +114,7 @@ const rest = 5
 /** Clients that connect again and again, and leave time to the server that reloads meanwhile. */
 export class Clients {
   readonly address: () => SocketAddress
-  readonly outcomes: Outcome[] = []
+  readonly ledger = new Ledger<undefined>()
   #loops: Promise<void>[] = []
   #over = false
 
@@ -136,7 +125,9 @@ export class Clients {
   begin(count: number): void {
     this.#loops = Array.from({ length: count }, async () => {
       while (!this.#over) {
-        this.outcomes.push(await new Client(this.address()).outcome)
+        const entry = this.ledger.send(undefined)
+        const { result } = await new Client(this.address()).outcome
+        entry.end(result === 'ok' ? 'answered' : 'lost', result)
         await pass(rest)
       }
     })
@@ -144,15 +135,16 @@ export class Clients {
 
   /** Settles once so many more connections have been served. */
   async more(count: number): Promise<void> {
-    const goal = this.outcomes.length + count
-    await until(() => this.outcomes.length >= goal, `${count} more connections`)
+    const ended = () => this.ledger.entries.filter(({ became }) => became !== undefined).length
+    const goal = ended() + count
+    await until(() => ended() >= goal, `${count} more connections`)
   }
 
   /** Ends it; gives whatever did not end well. */
   async stop(): Promise<string[]> {
     this.#over = true
     await within(Promise.all(this.#loops), 'clients to end')
-    return this.outcomes.filter(({ result }) => result !== 'ok').map(({ result }) => result)
+    return this.ledger.unexplained.map(({ how }) => how)
   }
 }
 

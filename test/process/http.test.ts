@@ -1,6 +1,5 @@
 /** HTTP in real kids: with curl, ab, wrk and nginx, keep-alive that starves nobody, drain, upgrade, and what is no app. */
 
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -8,9 +7,10 @@ import { ask, bodyOf, Connection } from '../clients/http.js'
 import { portOf } from '../clients/tcp.js'
 import { count, get } from '../features/http/serving.js'
 import { fairNow } from '../harness/fair-time.js'
+import { shortDirectory } from '../harness/places.js'
 import { descriptorsOf, until, within } from '../harness/processes.js'
 import { fixture, type Served, withServer } from '../harness/served.js'
-import { accepting, nginxConfig, peerDirectory, startPeer, without } from './peers.js'
+import { nginxConfig, startPeer, without } from './peers.js'
 import { httpApp } from './usual.js'
 
 /** Longer than any test may take; and where there are more clients than slots, the log may say so. */
@@ -39,14 +39,14 @@ async function asksLast(t: Test, connection: Connection): Promise<void> {
 /** All that a program says, run to its end. */
 async function run(t: Test, name: string, ...args: string[]): Promise<string> {
   const peer = startPeer(t, name, args)
-  const [code] = await within(once(peer.process, 'close'), `${name} to end`, 20_000)
-  t.equal(code, 0, `${name} ends well`, code === 0 ? {} : { said: peer.said() })
-  return peer.said()
+  const code = await within(peer.ended, `${name} to end`, 20_000)
+  t.equal(code, 0, `${name} ends well`, code === 0 ? {} : { said: peer.lastWords })
+  return peer.stdout + peer.stderr
 }
 
 /** nginx, which keeps connections to the server alive; the path of its socket. */
 async function nginx(t: Test, served: Served): Promise<string> {
-  const directory = peerDirectory(t)
+  const directory = shortDirectory(t)
   const front = join(directory, 'front')
   const config = join(directory, 'nginx.conf')
   const http = `upstream app { server 127.0.0.1:${portOf(served)}; keepalive 4; }
@@ -56,7 +56,7 @@ async function nginx(t: Test, served: Served): Promise<string> {
     }`
   writeFileSync(config, nginxConfig(directory, http))
   const peer = startPeer(t, 'nginx', ['-p', directory, '-c', config, '-e', 'stderr'])
-  await accepting(front, peer)
+  await peer.listens(front)
   return front
 }
 

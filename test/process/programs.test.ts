@@ -6,10 +6,11 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Client } from '../clients/tcp.js'
 import { portOf } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { descriptorsOf, isAlive, lookAt, offspring, signal, until } from '../harness/processes.js'
 import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
 import { sessionOf } from './kernel.js'
-import { peerDirectory, without } from './peers.js'
+import { without } from './peers.js'
 import { withServerUnless } from './usual.js'
 
 /** A client may come before the parent knows that the one before it is done, on a busy machine. */
@@ -223,7 +224,7 @@ withServerUnless(
   without('git'),
   'git clones from git daemon, which inetd would start',
   (t) => {
-    directory = peerDirectory(t)
+    directory = shortDirectory(t)
     return {
       program: ['git', 'daemon', '--inetd', '--export-all', `--base-path=${directory}`],
       kids: 2,

@@ -8,9 +8,10 @@ import type { Test } from 'tap'
 import { closeListener, type Listener } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/new-listener.js'
 import { connectTo, placeOf, portOf } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { within } from '../harness/processes.js'
 import { handler, type Served, withServer } from '../harness/served.js'
-import { peerDirectory, startPeer, without } from './peers.js'
+import { startPeer, without } from './peers.js'
 import { withServerUnless } from './usual.js'
 
 /** HAProxy in front of the server, with a port for each way of sending the header. */
@@ -20,14 +21,14 @@ async function startHaproxy(t: Test, served: Served, ways: readonly string[]) {
     // Opened here, so that nobody else has the port in between.
     listeners.push(await openListener({ kind: 'tcp', name: way, host: '127.0.0.1', port: 0 }, 16))
   }
-  const file = join(peerDirectory(t), 'haproxy.cfg')
+  const file = join(shortDirectory(t), 'haproxy.cfg')
   const parts = ways.map(
     (way, number) =>
       `listen ${number}\n  bind fd@${number + 3}\n  server s 127.0.0.1:${portOf(served)} ${way}\n`,
   )
   const times = 'timeout connect 10s\n  timeout client 10s\n  timeout server 10s'
   writeFileSync(file, `defaults\n  mode tcp\n  ${times}\n${parts.join('')}`)
-  const { stop } = startPeer(
+  const haproxy = startPeer(
     t,
     'haproxy',
     ['-db', '-f', file],
@@ -35,7 +36,7 @@ async function startHaproxy(t: Test, served: Served, ways: readonly string[]) {
   )
   const ports = listeners.map((listener) => (listener.address as { port: number }).port)
   for (const listener of listeners) closeListener(listener)
-  return { ports, stop }
+  return { ports, stop: () => haproxy.endBy('SIGKILL') }
 }
 
 const required = { proxyProtocol: 'required', kids: 1, slots: 8 } as const

@@ -6,9 +6,10 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { bodyOf, Connection } from '../clients/http.js'
 import { badRequests, request } from '../features/scgi/requests.js'
+import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { handler, type Served, withServer } from '../harness/served.js'
-import { accepting, nginxConfig, peerDirectory, startPeer, without } from './peers.js'
+import { nginxConfig, startPeer, without } from './peers.js'
 import { withServerUnless } from './usual.js'
 
 const options = { ...handler('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
@@ -193,24 +194,24 @@ for (const { server, kind } of fronts) {
   withServerUnless(
     without(server.name),
     `${how}: ${server.name} in front of kids, over a Unix socket and over TCP`,
-    (t) => ({ ...options, listen: [`unix:${join(peerDirectory(t), 's')}`, '127.0.0.1:0'] }),
+    (t) => ({ ...options, listen: [`unix:${join(shortDirectory(t), 's')}`, '127.0.0.1:0'] }),
     async (t, served) => {
       const [unix, tcp] = served.server.addresses
       if (unix?.kind !== 'unix' || tcp?.kind !== 'tcp') throw new Error('no such listeners')
-      const directory = peerDirectory(t)
+      const directory = shortDirectory(t)
       const front = { directory, socket: join(directory, 'h'), unix: unix.path, port: tcp.port }
       const config = join(directory, 'conf')
       writeFileSync(config, server.config(front))
       const peer = startPeer(t, server.name, server.args(config, front))
       try {
-        await accepting(front.socket, peer)
+        await peer.listens(front.socket)
         for (const way of ['/unix', '/tcp'])
           await throughFront(t, served, front.socket, way, server.streams)
       } catch (error) {
-        t.comment(peer.said())
+        t.comment(peer.lastWords)
         throw error
       } finally {
-        await peer.stop()
+        await peer.endBy('SIGKILL')
       }
     },
   )

@@ -3,9 +3,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { bodyOf } from '../clients/http.js'
+import { shortDirectory } from '../harness/places.js'
 import { isAlive, until } from '../harness/processes.js'
 import { fixture, type ServerOptions, withNewServer, withServer } from '../harness/served.js'
-import { peerDirectory, without } from './peers.js'
+import { without } from './peers.js'
 import { withServerUnless } from './usual.js'
 
 const takesFd = fixture('servers/takes-fd.js')
@@ -118,7 +119,7 @@ withServerUnless(
   without('gunicorn'),
   'gunicorn serves on the listener it is given, and drains when told to',
   (t) => {
-    const directory = peerDirectory(t)
+    const directory = shortDirectory(t)
     writeFileSync(join(directory, 'app.py'), app)
     return {
       server: `gunicorn --bind fd://$(preforkd.sockets.web) --workers 1 --chdir ${directory} app:app`,

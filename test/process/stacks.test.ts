@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import type { Test } from 'tap'
 import { ask, bodyOf } from '../clients/http.js'
+import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { fixture, handler, type Served, withNewServer, withServer } from '../harness/served.js'
 import { listeningPorts } from './kernel.js'
-import { peerDirectory } from './peers.js'
 
 const file = fixture('listening/hangs.js')
 const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const
@@ -99,7 +99,7 @@ withNewServer(
 
 /** A handler in TypeScript, compiled with a source map beside it. */
 function compiled(t: Test): string {
-  const folder = peerDirectory(t)
+  const folder = shortDirectory(t)
   const source = `interface Never {
   readonly read: string
 }

@@ -10,11 +10,12 @@ import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import type { Test } from 'tap'
 import { bodyOf, jsonOf } from '../clients/http.js'
 import { type Place, placeOf, portOf } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
 import { descriptorsOf, until, within } from '../harness/processes.js'
 import { fixture, handler, type Served, type ServerOptions } from '../harness/served.js'
 import { noOtherUser } from './another-user.js'
 import { makeCertificate, type Pair, type Wanted } from './certificates.js'
-import { peerDirectory, without } from './peers.js'
+import { without } from './peers.js'
 import { httpApp, withServerUnless } from './usual.js'
 
 const http = { ...httpApp('tells-of-tls'), slots: 1 }
@@ -33,7 +34,7 @@ function withTls(
 ): void {
   let pairs: Pairs
   const make = (t: Test) => {
-    const directory = peerDirectory(t)
+    const directory = shortDirectory(t)
     pairs = wanted.map((one) => makeCertificate(directory, one)) as Pairs
     const files = { tlsCert: pairs.map(({ cert }) => cert), tlsKey: pairs.map(({ key }) => key) }
     const others = typeof options === 'function' ? options(...pairs) : options
@@ -304,7 +305,7 @@ for (const [tlsClients, none, stranger] of [
     async (t, served, by) => {
       const knock = (options = {}) => ask(served, options).catch(() => ({ isRefused: true }))
       const as = (wanted: Wanted) => {
-        const { key, pem } = makeCertificate(peerDirectory(t), wanted)
+        const { key, pem } = makeCertificate(shortDirectory(t), wanted)
         return knock({ cert: pem, key: readFileSync(key) })
       }
       t.match(await knock(), none)
@@ -346,7 +347,7 @@ withTls(
       await t.rejects(server.reload(), { name: 'UsageError', message: why })
       t.equal((await ask(served)).certificate, old, 'the old certificate serves')
     }
-    const renewed = makeCertificate(peerDirectory(t))
+    const renewed = makeCertificate(shortDirectory(t))
     // Some editors put a byte order mark in front.
     writeFileSync(cert, `\ufeff${readFileSync(renewed.cert, 'utf8')}`)
     writeFileSync(key, `\ufeff${readFileSync(renewed.key, 'utf8')}`)

@@ -5,8 +5,7 @@ import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Answer, Connection, type Request } from '../clients/http.js'
-import { connectTo, type Place } from '../clients/tcp.js'
-import { atPort, portOf } from '../harness/places.js'
+import { connectTo, type Place, placeOf, portOf } from '../clients/tcp.js'
 import { pass, within } from '../harness/processes.js'
 
 export type Protocol =
@@ -77,12 +76,12 @@ interface Made {
 const makers: Readonly<
   Record<Exclude<Protocol, 'http' | 'https'>, (port: number, load: NodeJS.Require) => Made>
 > = {
-  graphql: (port) => http(atPort(port), true, query),
+  graphql: (port) => http(placeOf(port), true, query),
   http2: (port) => http2(`http://${host}:${port}`),
   'http2-secure': (port) => http2(`https://${host}:${port}`),
   events: (port) => ({
     async ask() {
-      const connection = new Connection(atPort(port))
+      const connection = new Connection(placeOf(port))
       let events = 0
       // The stream may end early, as its program likes, but it must begin.
       const taking = () => (++events > 5 ? connection.leave() : undefined)
@@ -155,8 +154,8 @@ const makers: Readonly<
       }
     },
   }),
-  tcp: (port) => ({ ask: () => greeted(connectTo(atPort(port))) }),
-  tls: (port) => ({ ask: () => greeted(connectTo({ ...atPort(port), secure: true })) }),
+  tcp: (port) => ({ ask: () => greeted(connectTo(placeOf(port))) }),
+  tls: (port) => ({ ask: () => greeted(connectTo({ ...placeOf(port), secure: true })) }),
 }
 
 function get(): Request {

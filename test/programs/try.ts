@@ -4,8 +4,9 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { Ledger } from '../clients/ledger.js'
 import type { Place } from '../clients/tcp.js'
+import { placeOf } from '../clients/tcp.js'
 import { wrongWithStop } from '../harness/at-the-end.js'
-import { atPort, freePort } from '../harness/places.js'
+import { freePort } from '../harness/places.js'
 import { pass, until } from '../harness/processes.js'
 import { command, Started } from '../harness/started.js'
 import { clientOf, type Protocol } from './clients.js'
@@ -122,5 +123,5 @@ async function serve(
 /** The first address of a program, and the ports behind it. */
 function placesOf(first: Place, folder: string, ports: number): Place[] {
   if (first.kind === 'unix') return [{ ...first, path: resolve(folder, first.path) }]
-  return Array.from({ length: ports }, (_, i) => atPort(first.port + i))
+  return Array.from({ length: ports }, (_, i) => placeOf(first.port + i))
 }

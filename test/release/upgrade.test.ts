@@ -60,7 +60,7 @@ test('a server of the latest release is upgraded to this one and back, and no cl
     t.equal(await server.ask(), first, 'what kids share is still there')
     await server.clients.more(50)
   }
-  t.comment(`${server.clients.outcomes.length} clients`)
+  t.comment(`${server.clients.ledger.sent} clients`)
   await server.end(t, [pidFile, `${pidFile}.old`])
 })
 

@@ -26,8 +26,9 @@ import {
 import { errnoName, negated, orThrow } from '../../src/system/errno.js'
 import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
+import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
-import { flagsOf, sameDescriptors, shortDirectory } from './observe.js'
+import { flagsOf, sameDescriptors } from './observe.js'
 import { pipe } from './sockets.js'
 
 const nothingIsLeft = sameDescriptors()

@@ -5,8 +5,8 @@ import { closeSync, copyFileSync, openSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { test } from 'tap'
 import { wordsOf } from '../../src/system/processes/launcher.js'
+import { shortDirectory } from '../harness/places.js'
 import { can, isLinux, launch, launcher, notAsRoot, somebody } from './launching.js'
-import { shortDirectory } from './observe.js'
 
 /** Prints a shell's own descriptors; that of the directory is not open any more when it is asked for. */
 const script = 'for fd in /dev/fd/*; do test -e "$fd" && basename "$fd"; done'

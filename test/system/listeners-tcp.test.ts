@@ -16,7 +16,8 @@ import {
 import { openListener } from '../../src/system/sockets/new-listener.js'
 import { openListeners } from '../../src/system/sockets/open-listeners.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
-import { client, flagsOf, openDescriptors, sameDescriptors, until } from './observe.js'
+import { descriptorsOf } from '../harness/processes.js'
+import { client, flagsOf, sameDescriptors, until } from './observe.js'
 import { anyPort, connection, listening, portOf, queued } from './sockets.js'
 
 const nothingIsLeft = sameDescriptors()
@@ -109,11 +110,11 @@ t.test('a port alone listens at both addresses of this machine', async (t) => {
 
 t.test('a port that another server has at one of them is refused', async (t) => {
   const port = portOf(await listening(t, { ...anyPort, host: '::1' }))
-  const before = openDescriptors()
+  const before = descriptorsOf()
   await t.rejects(loopback(t, port), {
     message: `cannot listen on [::1]:${port}: another socket already listens there; stop its server or choose another port`,
   })
-  t.same(openDescriptors(), before)
+  t.same(descriptorsOf(), before)
 })
 
 /** Listeners at the same port, one for each family. Another program may have chosen that port for IPv4. */
@@ -167,14 +168,14 @@ t.test(
       ],
       [{ ...anyPort, host: 'fe80::1%lo' }, 'EINVAL', /scope/],
     ] as const
-    const before = openDescriptors()
+    const before = descriptorsOf()
     for (const [address, code, sentence] of cases) {
       const error = await openListener(address, 8).catch((error) => error)
       t.type(error, ListenError)
       t.match(error, { message: sentence, cause: { code: new RegExp(code) } })
       t.notMatch(error.message, /\n/)
     }
-    t.same(openDescriptors(), before)
+    t.same(descriptorsOf(), before)
   },
 )
 

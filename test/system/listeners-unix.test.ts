@@ -22,15 +22,9 @@ import { close } from '../../src/system/descriptors.js'
 import { closeListener, waiting } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/new-listener.js'
 import { describeDescriptor } from '../../src/system/sockets/socket-name.js'
-import {
-  client,
-  hangUp,
-  openDescriptors,
-  sameDescriptors,
-  shortDirectory,
-  soon,
-  until,
-} from './observe.js'
+import { shortDirectory } from '../harness/places.js'
+import { descriptorsOf } from '../harness/processes.js'
+import { client, hangUp, sameDescriptors, soon, until } from './observe.js'
 import { listening, queued } from './sockets.js'
 
 const nothingIsLeft = sameDescriptors()
@@ -54,12 +48,12 @@ async function refusal(
   sentence: RegExp,
   owner: { user?: string } = {},
 ): Promise<void> {
-  const before = openDescriptors()
+  const before = descriptorsOf()
   const error = await openListener({ ...at(path), ...owner }, 8).catch((error) => error)
   t.type(error, ListenError)
   t.match(error.message, sentence)
   t.ok(error.message.startsWith(`cannot listen on unix:${path}: `))
-  await until(() => isDeepStrictEqual(openDescriptors(), before))
+  await until(() => isDeepStrictEqual(descriptorsOf(), before))
 }
 
 t.test(

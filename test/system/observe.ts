@@ -1,25 +1,20 @@
 /** What the tests of src/system look at: descriptors, their flags, the loop's handles; and bounded waiting. */
 
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Test } from 'tap'
 import { fairNow } from '../harness/fair-time.js'
 import { descriptorsOf, patience, within } from '../harness/processes.js'
 
-/** The open descriptors of this process and what they are. */
-export const openDescriptors = () => descriptorsOf()
-
 /** A last test: the same descriptors are open as now. The file must have its process to itself. */
 export function sameDescriptors(): (t: Test) => Promise<void> {
-  const before = openDescriptors()
+  const before = descriptorsOf()
   return async (t) => {
     // What stays open is named below.
-    await until(() => openDescriptors().length <= before.length).catch(() => {})
-    t.strictSame(openDescriptors(), before)
+    await until(() => descriptorsOf().length <= before.length).catch(() => {})
+    t.strictSame(descriptorsOf(), before)
   }
 }
 
@@ -91,11 +86,4 @@ export async function hangUp(...sockets: Socket[]): Promise<void> {
       }),
     ),
   )
-}
-
-/** An empty directory with a path short enough for sockets, which tap's own testdir is not; removed after the test. */
-export function shortDirectory(t: Test): string {
-  const directory = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-  return directory
 }

@@ -6,7 +6,8 @@ import type { Test } from 'tap'
 import { accept, close, openPipe } from '../../src/system/descriptors.js'
 import { closeListener, type Listener, waiting } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/new-listener.js'
-import { client, shortDirectory, until } from './observe.js'
+import { shortDirectory } from '../harness/places.js'
+import { client, until } from './observe.js'
 
 type Place = Parameters<typeof openListener>[0]
 

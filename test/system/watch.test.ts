@@ -5,18 +5,11 @@ import t, { type Test } from 'tap'
 import { close, openPipe, read, writeText } from '../../src/system/descriptors.js'
 import { negated } from '../../src/system/errno.js'
 import { Watch } from '../../src/system/watch.js'
-import {
-  collect,
-  openDescriptors,
-  pollHandles,
-  sameDescriptors,
-  someTurns,
-  soon,
-  until,
-} from './observe.js'
+import { descriptorsOf } from '../harness/processes.js'
+import { collect, pollHandles, sameDescriptors, someTurns, soon, until } from './observe.js'
 import { pipe } from './sockets.js'
 
-const before = openDescriptors()
+const before = descriptorsOf()
 const nothingIsLeft = sameDescriptors()
 const handlesBefore = pollHandles()
 const buffer = Buffer.alloc(64)
@@ -107,9 +100,7 @@ t.test('what cannot be watched throws, and leaves no handle', async (t) => {
   t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
   await soon(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
-  const listening = openDescriptors().filter(
-    (line) => !before.includes(line) && /socket/.test(line),
-  )
+  const listening = descriptorsOf().filter((line) => !before.includes(line) && /socket/.test(line))
   t.equal(listening.length, 1)
   t.throws(() => new Watch(Number.parseInt(listening[0] ?? '', 10), () => {}), { code: 'EEXIST' })
   await soon(new Promise((resolve) => server.close(resolve)))

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ServerStatus, StatusCounters } from 'preforkd'
 import { ask, now, type Place } from '../clients/http.js'
+import { placeOf, portOf } from '../clients/tcp.js'
 import {
   broken,
   lasting,
@@ -11,7 +12,6 @@ import {
   wrongWithCounters,
   wrongWithStop,
 } from '../harness/at-the-end.js'
-import { atPort, placeOf, portOf } from '../harness/places.js'
 import { descriptorsOf } from '../harness/processes.js'
 import { command, Started } from '../harness/started.js'
 import { kids, type Pool } from './pools.js'
@@ -59,7 +59,7 @@ export class Server {
     await this.#started.ready()
     await this.#status()
     this.#descriptors = descriptorsOf(this.pid).length
-    return { ...atPort(portOf(this.#started.address())), secure: this.#secure }
+    return { ...placeOf(portOf(this.#started.address())), secure: this.#secure }
   }
 
   async reload(): Promise<void> {

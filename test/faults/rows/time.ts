@@ -29,9 +29,7 @@ async function sleeps(bed: Bed, whole: boolean): Promise<void> {
   for (const pid of asleep.reverse()) process.kill(pid, 'SIGCONT')
   const { counters } = await server.status()
   await server.statusIs((now) => now.counters.done > counters.done + 20, 'traffic again')
-  const { ok, ...others } = await traffic.stop()
-  assert.ok(ok > 40, `${ok} were served`)
-  assert.deepEqual(Object.values(others), [0, 0, 0, 0, 0], 'no client has failed')
+  await traffic.servedAll(40)
   assert.deepEqual(server.events('kill'), [], 'no kid was killed')
   assert.deepEqual(server.kids.sort(), kids, 'the kids are the same')
   assert.equal(server.lines(/^goes on after [12]\.\d s: this process was stopped/).length, 1)
@@ -96,9 +94,7 @@ export const time: readonly Row[] = [
         writeFileSync(file, `${jump}\n`)
         await pass(400)
       }
-      const { ok, ...others } = await traffic.stop()
-      assert.ok(ok > 20, `${ok} were served`)
-      assert.deepEqual(Object.values(others), [0, 0, 0, 0, 0])
+      await traffic.servedAll(20)
       assert.deepEqual(server.lines(/^killed/), [])
       assert.deepEqual(server.kids.sort(), kids)
       // Otherwise nothing has jumped.

@@ -5,9 +5,10 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { portOf } from '../../clients/tcp.js'
+import { shortDirectory } from '../../harness/places.js'
 import { signal, until } from '../../harness/processes.js'
 import { handler, withServer } from '../../harness/served.js'
-import { peerDirectory, startPeer, without } from '../../process/peers.js'
+import { startPeer, without } from '../../process/peers.js'
 import { withServerUnless } from '../../process/usual.js'
 import { adminAt } from './asking.js'
 
@@ -49,7 +50,7 @@ withServerUnless(
   'HAProxy takes load away from a server as it fills up, and drains one that stops',
   { ...handler('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
   async (t, served) => {
-    const directory = peerDirectory(t)
+    const directory = shortDirectory(t)
     const stats = join(directory, 'stats')
     const file = join(directory, 'haproxy.cfg')
     const agent = `agent-check agent-addr 127.0.0.1 agent-port ${await adminAt(served, 'agent')}`
@@ -66,7 +67,7 @@ backend b
   server s 127.0.0.1:${portOf(served)} weight 100 ${agent} agent-inter 50ms
 `,
     )
-    const { stop } = startPeer(t, 'haproxy', ['-db', '-f', file])
+    const haproxy = startPeer(t, 'haproxy', ['-db', '-f', file])
     const becomes = async (wanted: RegExp) => {
       const isSo = async () => wanted.test(await seenBy(stats).catch(() => ''))
       await until(isSo, `HAProxy to see ${wanted}`)
@@ -81,6 +82,6 @@ backend b
     await becomes(/^DRAIN \(agent\) /)
     for (const client of clients) await client.drop()
     await stopped
-    await stop()
+    await haproxy.endBy('SIGKILL')
   },
 )

@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { openDoor } from '../../../src/features/admin/door.js'
 import { openListener } from '../../../src/system/sockets/new-listener.js'
-import { shortDirectory } from '../../system/observe.js'
+import { shortDirectory } from '../../harness/places.js'
 
 const nobody = 65_534
 /** Says what it hears at the path. */

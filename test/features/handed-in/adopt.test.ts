@@ -23,16 +23,9 @@ import {
   type Listener,
   retireListener,
 } from '../../../src/system/sockets/listeners.js'
-import {
-  client,
-  flagsOf,
-  hangUp,
-  openDescriptors,
-  sameDescriptors,
-  shortDirectory,
-  soon,
-  until,
-} from '../../system/observe.js'
+import { shortDirectory } from '../../harness/places.js'
+import { descriptorsOf } from '../../harness/processes.js'
+import { client, flagsOf, hangUp, sameDescriptors, soon, until } from '../../system/observe.js'
 import { portOf, queued } from '../../system/sockets.js'
 
 const nothingIsLeft = sameDescriptors()
@@ -84,12 +77,12 @@ async function refusal(
   address: string,
   sockets: readonly HandedSocket[] = [],
 ): Promise<string> {
-  const open = openDescriptors()
+  const open = descriptorsOf()
   try {
     await adopt(address, sockets)
   } catch (error) {
     if (!(error instanceof ListenError)) throw error
-    t.same(openDescriptors(), open, 'nothing was opened or closed')
+    t.same(descriptorsOf(), open, 'nothing was opened or closed')
     return error.message
   }
   return 'not refused'
@@ -262,7 +255,7 @@ t.test('what is adopted comes after what is opened, each in its order', async (t
 t.test('all or nothing: what was opened is closed, what was handed in stays open', async (t) => {
   const path = join(shortDirectory(t), 's')
   const fd = tcp()
-  const open = openDescriptors()
+  const open = descriptorsOf()
   for (const [texts, sentence] of [
     [['0', `unix:${path}`, `fd:${fd}`, 'fd:1048575'], /descriptor 1048575 is not open/],
     [['0', `unix:${path}`, 'systemd', 'unix:/nowhere/s'], /its directory does not exist/],
@@ -280,7 +273,7 @@ t.test('all or nothing: what was opened is closed, what was handed in stays open
     const error: unknown = await openWithHanded(addresses, handed([fd, 'a'])).catch((e) => e)
     t.type(error, ListenError)
     t.match((error as Error).message, sentence)
-    t.same(openDescriptors(), open)
+    t.same(descriptorsOf(), open)
     t.notOk(existsSync(path))
   }
   close(fd)

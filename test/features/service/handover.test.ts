@@ -4,7 +4,7 @@ import { fstatSync } from 'node:fs'
 import t from 'tap'
 import { UsageError } from '../../../src/errors.js'
 import { Handover } from '../../../src/features/service/system/handover.js'
-import { openDescriptors } from '../../system/observe.js'
+import { descriptorsOf } from '../../harness/processes.js'
 
 const refused = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
 
@@ -16,7 +16,7 @@ t.test('a variable that speaks of other descriptors is refused, and touches none
       return 'none'
     }
   }
-  const before = openDescriptors()
+  const before = descriptorsOf()
   for (const value of [
     '',
     '1',
@@ -33,7 +33,7 @@ t.test('a variable that speaks of other descriptors is refused, and touches none
     t.throws(() => Handover.take(env), refused, value)
     t.strictSame(env, {}, 'kids do not get it')
   }
-  t.strictSame(openDescriptors(), before)
+  t.strictSame(descriptorsOf(), before)
 })
 
 t.test('without the variable there is no inheritance', async (t) => {

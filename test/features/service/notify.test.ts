@@ -5,14 +5,10 @@ import { renameSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { Notify } from '../../../src/features/service/system/notify.js'
+import { shortDirectory } from '../../harness/places.js'
+import { descriptorsOf } from '../../harness/processes.js'
 import { refusal } from '../../options/refusal.js'
-import {
-  openDescriptors,
-  sameDescriptors,
-  shortDirectory,
-  soon,
-  until,
-} from '../../system/observe.js'
+import { sameDescriptors, soon, until } from '../../system/observe.js'
 import { serviceManager } from './service-manager.js'
 
 const nothingIsLeft = sameDescriptors()
@@ -52,10 +48,10 @@ t.test('each call is one message, in the words of sd_notify, until it is closed'
   const [, at = ''] = /^RELOADING=1\nMONOTONIC_USEC=(\d+)$/.exec(systemd.next() ?? '') ?? []
   t.ok(BigInt(at) >= earliest && BigInt(at) <= process.hrtime.bigint() / 1000n)
   t.equal(notify.lastFailure, '')
-  const open = openDescriptors().length
+  const open = descriptorsOf().length
   // The end of the test closes it a second time.
   notify.close()
-  t.equal(openDescriptors().length, open - 1)
+  t.equal(descriptorsOf().length, open - 1)
   t.equal(notify.stopping(), false)
   t.equal(systemd.next(), undefined)
   systemd.close()

@@ -3,7 +3,8 @@
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { conform, titles } from '../../../src/tools/conform/run.js'
-import { descriptorsOf, offspring, until, zombies } from '../../harness/processes.js'
+import { unreaped } from '../../harness/at-the-end.js'
+import { descriptorsOf, offspring, until } from '../../harness/processes.js'
 import { fixture } from '../../harness/served.js'
 
 /** A busy machine is no fault of a kid's. */
@@ -110,7 +111,7 @@ for (const [name, { title, remark, limits }] of Object.entries(faults)) {
       // Others may have this title as a part of theirs.
       break
     }
-    t.strictSame(zombies(), [], 'no zombie is left')
+    t.strictSame(await unreaped(process.pid), [], 'no zombie is left')
     t.strictSame(offspring(process.pid), kids, 'no kid is left')
     await until(() => descriptorsOf().length <= before, 'descriptors to be closed')
   })

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { kidsOf } from '../../../src/tools/herd/lab/processes.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
+import { shortDirectory } from '../../harness/places.js'
 import { isAlive, patience, until, withEnvironment } from '../../harness/processes.js'
 import { Run, refused } from '../../harness/run.js'
-import { shortDirectory } from '../../system/observe.js'
 
 /** A busy machine is no fault of the lab's. */
 const limit = 120_000

@@ -15,7 +15,7 @@ import { writeReport } from '../../../../src/tools/herd/show/write-report.js'
 import { runShowing } from '../../../../src/tools/herd/showing.js'
 import { strategyNames } from '../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../src/tools/herd/table.js'
-import { shortDirectory } from '../../../system/observe.js'
+import { shortDirectory } from '../../../harness/places.js'
 import { measurement, run, sampleRun, timeline } from './sample.js'
 import { find, type Node, parseXml } from './xml.js'
 
