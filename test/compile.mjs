@@ -63,6 +63,9 @@ const tapInOneFile = {
     }),
 }
 
+/** Tests look for what is left in their process, so those of different files must not run at the same time. */
+const inTurns = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
+
 /** Compiles test files into one program, and returns its path. */
 export async function compile(name, files) {
   const program = join(compiled, `${name}.mjs`)
@@ -71,6 +74,7 @@ export async function compile(name, files) {
       // Tests have all options, as users do.
       contents: ['src/features/in-parent.ts', ...files]
         .map((file) => `import ${JSON.stringify(`./${file}`)}`)
+        .concat(inTurns)
         .join('\n'),
       resolveDir: root,
     },

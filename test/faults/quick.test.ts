@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
-import t, { test } from 'tap'
+import { test } from 'tap'
 import { signal } from '../harness/processes.js'
 import { columns } from './columns.js'
 import { type BuiltRow, titleOf, whyNot } from './row.js'
@@ -10,8 +10,6 @@ import { rows } from './rows.js'
 import { runRow, seedOf, seedOfRun } from './run-row.js'
 
 const seed = seedOfRun()
-// They wait for processes more than they compute.
-t.jobs = 3
 
 void test('the look after a row finds what is wrong', async (t) => {
   const row: BuiltRow = {
@@ -44,15 +42,18 @@ void test('the look after a row finds what is wrong', async (t) => {
 /** Rows that are run in every column: a kid dies, another changes the listener, and the parent has no descriptor left. */
 const everywhere = [2, 39, 46]
 
-for (const row of rows) {
-  if (!('run' in row) || !row.quick) continue
-  for (const column of everywhere.includes(row.number) ? columns : (['plain'] as const)) {
-    const skip = whyNot(row, column) ?? false
-    void test(titleOf(row, column), { skip, buffered: true }, async (t) => {
-      const own = seedOf(seed, row.number, 0)
-      const { wrong, lastWords } = await runRow(row, own, column)
-      t.strictSame(wrong, [], `survived, SEED=${seed}`)
-      if (wrong.length > 0) t.comment(`seed of the row ${own}\n${lastWords}`)
-    })
+// They wait for processes more than they compute.
+void test('rows', { jobs: 3 }, async (t) => {
+  for (const row of rows) {
+    if (!('run' in row) || !row.quick) continue
+    for (const column of everywhere.includes(row.number) ? columns : (['plain'] as const)) {
+      const skip = whyNot(row, column) ?? false
+      void t.test(titleOf(row, column), { skip, buffered: true }, async (t) => {
+        const own = seedOf(seed, row.number, 0)
+        const { wrong, lastWords } = await runRow(row, own, column)
+        t.strictSame(wrong, [], `survived, SEED=${seed}`)
+        if (wrong.length > 0) t.comment(`seed of the row ${own}\n${lastWords}`)
+      })
+    }
   }
-}
+})

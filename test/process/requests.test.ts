@@ -102,8 +102,11 @@ withServer(
   'a handler learns how long its client has waited for a kid',
   () => ({ ...handler('says-what-it-waited'), kids: 1 }),
   async (t, served) => {
+    // The kernel's clock goes in steps of up to so many milliseconds.
+    const step = 10
+    const before = performance.now()
     const first = served.client()
-    await served.event('order')
+    await served.until(() => served.counters.accepted === 1)
     const begun = performance.now()
     const second = served.client()
     second.socket.write('x')
@@ -111,9 +114,9 @@ withServer(
     await served.event('overload', ({ on }) => on)
     await pass(50)
     first.socket.write('x')
-    t.ok(Number((await first.outcome).text) <= begun)
+    t.ok(Number((await first.outcome).text) <= performance.now() - before - 50 + step)
     const waited = Number((await second.outcome).text)
-    t.ok(waited >= 49 && waited <= performance.now() - begun, `${waited} ms`)
+    t.ok(waited >= 50 - step && waited <= performance.now() - begun + step, `${waited} ms`)
   },
 )
 

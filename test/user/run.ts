@@ -1,8 +1,6 @@
 /** Users visit small pools for some time, while kids are replaced and killed; tells what was wrong, and how it went. */
 
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
 import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { now } from '../clients/http.js'
@@ -41,7 +39,8 @@ export interface Verdict {
 /** The same seed makes the same users, and the same trouble. */
 export async function run(seconds: number, seed: number, only = pools): Promise<Verdict[]> {
   const before = descriptorsOf().length
-  const folder = mkdtempSync(join(tmpdir(), 'preforkd-user-'))
+  // In memory: a kid whose note waits for the disk blocks, and no note says so.
+  const folder = mkdtempSync('/dev/shm/preforkd-user-')
   const cores = new Cores()
   try {
     const random = randomFrom(seed)

@@ -17,14 +17,15 @@ async function cannotSpawn(bed: Bed, prevent: (server: Server) => Promise<() => 
   const allow = await prevent(server)
   try {
     await signal(server.kids[0] as number, 'SIGKILL')
-    await server.logged(/could not be spawned/)
-    await server.logged(/no further spawn for \d+ s$/)
-    const spawned = server.lines(/could not be spawned/).length
+    const failed = /^kid \d+ could not be spawned/
+    await server.logged(failed)
+    const rests = await server.logged(/no further spawn for \d+ s$/)
     for (let i = 0; i < 20; i++) assert.equal(await server.client().ended, 'ok')
     await pass(500)
-    const more = server.lines(/could not be spawned/).length - spawned
-    // One when the rest is over, and one if there is a reload.
-    assert.ok(more <= 2, `${more} more attempts while it rests`)
+    const more = server.log.filter(({ msg, time }) => failed.test(msg) && time > rests.time)
+    // One after each rest, of 1 s, 2 s and so on; and one if there is a reload.
+    const most = Math.log2(1 + (Date.now() - rests.time) / 1_000) + 2
+    assert.ok(more.length <= most, `${more.length} more attempts while it rests`)
     assert.equal(server.kids.length, 1)
   } finally {
     await allow()
