@@ -13,8 +13,8 @@ testRules({
   'a kid that is to be killed is killed at once, once, and replaced': [
     { startKids: 2, maxKids: 2, leastKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 kill: kill 2 for asked; 2 kill;
-      2 dies: lost 1 and 0 of 2, gone 2; turn: watch, spawn 3; 2 kill (it has gone meanwhile)`,
+      2 takes; 2 kill: kill 2 for asked; 2 kill; 2 dies: lost 1 and 0 of 2, gone 2;
+      turn: watch, spawn 3; 2 kill (it has gone meanwhile)`,
   ],
   'those who wait are turned away, unless the listener is closed': [
     {},

@@ -67,33 +67,26 @@ testRules({
   'a connection of a kid with one slot may last connectionTimeout': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says label 1 GET /slow; pass 1999: watch;
+      1 takes; 1 says label 1 GET /slow; pass 1999: watch;
       pass 1: kill 1 for connection timeout, spawn 2`,
   ],
   'a kid with several slots has a second more, to close the connection itself': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000, slots: 2 },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; pass 2999: watch;
-      pass 1: kill 1 for connection timeout, spawn 2`,
+    '1 takes; pass 2999: watch; pass 1: kill 1 for connection timeout, spawn 2',
   ],
   'a connection that is done in time is nobody’s fault later': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000 },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; pass 1999: watch; 1 finishes: done 1 1;
-      pass 60000`,
+    '1 takes; pass 1999: watch; 1 finishes: done 1 1; pass 60000',
   ],
   'the oldest connection counts, not the latest': [
     { startKids: 1, maxKids: 1, connectionTimeout: 2000, slots: 2 },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; pass 1000: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1;
-      pass 2000: watch, kill 1 for connection timeout, spawn 2`,
+    '1 takes; pass 1000: watch; 1 takes; pass 2000: watch, kill 1 for connection timeout, spawn 2',
   ],
   'a kid that is leaving is killed after stopTimeout': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000, readyTimeout: never },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says leaving tired: leaving 1 tired;
-      pass 29999: watch, spawn 2; pass 1: kill 1 for stop timeout`,
+      1 takes; 1 says leaving tired: leaving 1 tired; pass 29999: watch, spawn 2;
+      pass 1: kill 1 for stop timeout`,
   ],
   'a kid that closed its pipe and lives is killed after acceptTimeout': [
     { startKids: 1 },

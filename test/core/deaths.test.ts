@@ -119,8 +119,8 @@ testRules({
   'a killed kid counts only when it has been reaped': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says nonsense: kill 1 for protocol;
-      count lost deaths: 0, 0; 1 dies: lost 1 and 0 of 1, gone 1; count lost deaths: 1, 1`,
+      1 takes; 1 says nonsense: kill 1 for protocol; count lost deaths: 0, 0;
+      1 dies: lost 1 and 0 of 1, gone 1; count lost deaths: 1, 1`,
   ],
   'a kid that dies idle leaves nothing behind': [{}, '1 dies: gone 1'],
   'the connection of an order that nobody accepted is ordered again': [
@@ -166,9 +166,7 @@ testRules({
   ],
   'a pending kid that does not report is killed and another takes its place': [
     { startKids: 1, maxKids: 2 },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; come 1: spawn 2; kids: busy, pending;
-      pass 10000: kill 2 for ready timeout, spawn 3`,
+    '1 takes; come 1: spawn 2; kids: busy, pending; pass 10000: kill 2 for ready timeout, spawn 3',
   ],
   'five early deaths bring a rest, which is told and kept, and doubled by the next': [
     { startKids: 2, maxKids: 2 },

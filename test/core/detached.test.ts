@@ -55,40 +55,36 @@ testRules({
   'its slot is free at once, and it is still held': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 says detach 1 1; kids: idle;
-      count accepted done detached: 1, 0, 1; come 1: unwatch, order 1 x 1; 1 accepts 1;
+      1 serves; 1 says detach 1 1; kids: idle; count accepted done detached: 1, 0, 1; 1 takes;
       1 says ended 1: done 1 1; count accepted done lost: 2, 1, 0`,
   ],
   'those of a kid that dies are lost': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 says detach 1 1;
-      1 dies: lost 1 and 0 of 1, gone 1; count accepted done lost: 1, 0, 1`,
+      1 serves; 1 says detach 1 1; 1 dies: lost 1 and 0 of 1, gone 1;
+      count accepted done lost: 1, 0, 1`,
   ],
   'a kid is asked what they do, once at a time, and only when it has some': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 says detach 1 1;
-      1 ask: report 1; 1 ask; 1 says detached 7 talks with ann: detached 1;
-      1 says reported 1: reported 1 1; 1 says ended 1: done 1 1; 1 ask;
-      99 ask (a kid that is gone)`,
+      1 serves; 1 says detach 1 1; 1 ask: report 1; 1 ask;
+      1 says detached 7 talks with ann: detached 1; 1 says reported 1: reported 1 1;
+      1 says ended 1: done 1 1; 1 ask; 99 ask (a kid that is gone)`,
   ],
   'a surplus kid that has some is let be until it has none': [
     { startKids: 1, maxKids: 4, leastKids: 0, maxSpare: 0, minSpare: 0, idleTimeout: 100 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 says detach 1 1; pass 5000;
-      1 says ended 1: done 1 1; pass 5000: leaving 1 retire, leave 1`,
+      1 serves; 1 says detach 1 1; pass 5000; 1 says ended 1: done 1 1;
+      pass 5000: leaving 1 retire, leave 1`,
   ],
   'of two surplus kids the one without any goes': [
     { startKids: 3, maxKids: 4, leastKids: 0, minSpare: 1, maxSpare: 2 },
-    `
-      come 1: unwatch, order 3 x 1; 3 accepts 1; 3 says detach 1 1;
-      pass 21000: watch, leaving 2 retire, leave 2`,
+    '3 takes; 3 says detach 1 1; pass 21000: watch, leaving 2 retire, leave 2',
   ],
   'a kid that is leaving stays until they have ended, or its time is up': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 says detach 1 1;
-      stop: unwatch; turn: leave 1, closeListener; pass 30000: kill 1 for stop timeout`,
+      1 serves; 1 says detach 1 1; stop: unwatch; turn: leave 1, closeListener;
+      pass 30000: kill 1 for stop timeout`,
   ],
 })

@@ -124,8 +124,8 @@ testRules({
   'whoever turns idle during such a rest is asked at once': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 accepts 1; come 1: order 1 x 1; 1 accepts 0; turn;
-      2 finishes: done 2 1; turn: order 2 x 1; 2 accepts 1 (and what it accepts ends the rest)`,
+      2 takes; come 1: order 1 x 1; 1 accepts 0; turn; 2 finishes: done 2 1; turn: order 2 x 1;
+      2 accepts 1 (and what it accepts ends the rest)`,
   ],
   'a shortage after some good accepts is told once too': [
     { startKids: 1, maxKids: 1, slots: 8 },
@@ -150,12 +150,10 @@ testRules({
   'shortages and crossed orders are no emptyAnswers': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 fails ENFILE: listenerRests ENFILE;
-      pass 100: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; pass 100: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; pass 100: watch; 1 finishes: done 1 1;
-      pass 100; come 1: unwatch, order 1 x 1; 1 accepts 1; pass 100: watch;
-      1 finishes: done 1 1; pass 100; come 1: unwatch, order 1 x 1; 1 accepts 1;
-      pass 100: watch; 1 finishes: done 1 1; pass 100`,
+      come 1: unwatch, order 2 x 1; 2 fails ENFILE: listenerRests ENFILE; pass 100: order 1 x 1;
+      1 accepts 1; 1 finishes: done 1 1; pass 100: watch; 1 takes; pass 100: watch;
+      1 finishes: done 1 1; pass 100; 1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100;
+      1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100`,
   ],
   'a kid that leaves crossing an order and answers it with 0 is no liar': [
     { startKids: 2, maxKids: 2 },

@@ -215,7 +215,7 @@ testRules({
   'an old kid that is busy leaves last, and finishes what it has': [
     { startKids: 2, maxKids: 2, leastKids: 2, reloadStep: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 accepts 1; reload; turn: watch, spawn 3; turn: spawn 4;
+      2 takes; reload; turn: watch, spawn 3; turn: spawn 4;
       3 says idle 1: up 3, leaving 1 reload, leave 1;
       4 says idle 1: up 4, leaving 2 reload, leave 2, reloaded; 2 finishes: done 2 1`,
   ],
@@ -247,8 +247,8 @@ testRules({
   'handing over leaves the queue alone: nobody is counted as abandoned': [
     { startKids: 1, maxKids: 1, leastKids: 1, reloadStep: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; arrive 5; handOver: leave 1, closeListener;
-      1 finishes: done 1 1; 1 dies: gone 1, stopped`,
+      1 takes; arrive 5; handOver: leave 1, closeListener; 1 finishes: done 1 1;
+      1 dies: gone 1, stopped`,
   ],
   'handed over while parked, it stops at once': [
     { startKids: 1, maxKids: 1, leastKids: 1, reloadStep: 1 },

@@ -206,32 +206,24 @@ testRules({
   'also one with a slot free, whose requests have waited because it was blocked': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 1 1; turn: watch; pass 1000;
-      2 says waiting 1; kids: idle, idle; turn: room 2; 2 says waiting 0; pass 1000`,
+      2 parks 1; pass 1000; 2 says waiting 1; kids: idle, idle; turn: room 2; 2 says waiting 0;
+      pass 1000`,
   ],
   'but not while requests wait in the others too': [
     { startKids: 2, maxKids: 2 },
-    `
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 1 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 2 1; turn: watch; pass 1000;
-      1 says waiting 1; 2 says waiting 1; pass 1000`,
+    '2 parks 1; 1 parks 2; pass 1000; 1 says waiting 1; 2 says waiting 1; pass 1000',
   ],
   'so it is in a stop with drainGrace as well': [
     { startKids: 3, maxKids: 3, pick: 'fair', graceGiven: true },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 2 1; turn: watch;
-      come 1: unwatch, order 3 x 1; 3 accepts 1; 3 says park 3 1; turn: watch;
-      resize -1: resized 2; stop: unwatch;
+      1 parks 1; 2 parks 2; 3 parks 3; resize -1: resized 2; stop: unwatch;
       pass 1: leave 1, leave 2, leave 3, closeListener, unpark 1 too many`,
   ],
   'without drainGrace a stop ends idle connections after 1 s, whoever keeps them': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 2 1; turn: watch;
-      1 says leaving tired: leaving 1 tired; pass 1000: spawn 4; come 1: unwatch, order 3 x 1;
-      3 accepts 1; turn: watch; stop: unwatch;
+      1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4; 3 serves;
+      stop: unwatch;
       turn: leave 2, leave 3, leave 4, closeListener, unpark 1 stop (the first has left a second ago);
       pass 999; pass 1: kill 4 for stop timeout, unpark 2 stop; 3 says park 3 1;
       turn: unpark 3 stop (also one that becomes idle later); pass 1000 (and once)`,
@@ -239,67 +231,49 @@ testRules({
   'an upgrade leaves them their grace': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 2 1; turn: watch;
-      1 says leaving tired: leaving 1 tired; pass 1000: spawn 4;
+      1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4;
       handOver: leave 2, leave 3, leave 4, unwatch, closeListener;
       pass 1000: kill 4 for stop timeout`,
   ],
   'requests that wait in a kid bring a kid more, while nobody is idle': [
     { startKids: 1, maxKids: 3 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 2 1; turn: watch;
-      1 says resume 1 1; 1 says waiting 1; turn: spawn 2;
+      1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn: spawn 2;
       pass 100 (one on its way will do for one); 2 says idle 1: up 2; turn;
       pass 5: room 1 (and the kid hears that there is room)`,
   ],
   'and as many as there are requests': [
     { startKids: 1, maxKids: 9 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 2 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 3 1; turn: watch;
-      1 says resume 1 1; 1 says waiting 2; turn: spawn 2; pass 100: spawn 3`,
+      1 parks 1; 1 parks 2; 1 parks 3; 1 says resume 1 1; 1 says waiting 2; turn: spawn 2;
+      pass 100: spawn 3`,
   ],
   'none once they wait no more': [
     { startKids: 1, maxKids: 3 },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 2 1; turn: watch;
-      1 says resume 1 1; 1 says waiting 1; 1 says waiting 0; turn`,
+    '1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; 1 says waiting 0; turn',
   ],
   'they never are a reason for an order': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 2 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 3 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 4 1; turn: watch;
-      1 says resume 1 1; 1 says waiting 3; turn; 1 says park 1 1; pass 1000`,
+      1 parks 1; 1 parks 2; 1 parks 3; 1 parks 4; 1 says resume 1 1; 1 says waiting 3; turn;
+      1 says park 1 1; pass 1000`,
   ],
   'where the pool is full they are an overload, told like any other': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; turn: watch;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 2 1; turn: watch;
-      1 says resume 1 1; 1 says waiting 1; turn; pass 99; pass 1: overloadBegan;
-      1 says done 1 1: done 1 1; 1 says resume 2 1; turn; pass 1000 (but every slot is taken);
-      1 says done 2 1: done 1 1; turn: overloadEnded 100`,
+      1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn; pass 99;
+      pass 1: overloadBegan; 1 says done 1 1: done 1 1; 1 says resume 2 1; turn;
+      pass 1000 (but every slot is taken); 1 says done 2 1: done 1 1; turn: overloadEnded 100`,
   ],
   'pressure is for kids that have parked connections only, too': [
     { startKids: 2, maxKids: 2, pressure: true },
     `
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 1 1; turn: watch;
-      come 2: unwatch, order 1 x 1, order 2 x 1; 1 accepts 1; 2 says resume 1 1; 2 accepts 0;
-      2 says leaving tired: leaving 2 tired; resize -1: resized 1; 2 says park 1 1;
+      2 parks 1; come 2: unwatch, order 1 x 1, order 2 x 1; 1 accepts 1; 2 says resume 1 1;
+      2 accepts 0; 2 says leaving tired: leaving 2 tired; resize -1: resized 1; 2 says park 1 1;
       turn: pressure 1, pressure 2`,
   ],
   'of surplus kids one that has parked nothing retires, though another is idle longer': [
     { startKids: 3, maxKids: 4, leastKids: 0, minSpare: 1, maxSpare: 2 },
-    `
-      come 1: unwatch, order 3 x 1; 3 accepts 1; 3 says park 1 1; turn: watch;
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 finishes: done 2 1;
-      pass 21000: watch, leaving 2 retire, leave 2`,
+    '3 parks 1; 2 takes; 2 finishes: done 2 1; pass 21000: watch, leaving 2 retire, leave 2',
   ],
 })

@@ -70,8 +70,8 @@ testRules({
   'it is told after 100 ms, with whom is held': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch;
-      1 says label 1 GET /slow; pass 99; pass 1: overloadBegan; pass 10000 (once)`,
+      1 serves; come 1: unwatch; 1 says label 1 GET /slow; pass 99; pass 1: overloadBegan;
+      pass 10000 (once)`,
   ],
   'kids that may keep something alive are told at once, once in each stretch': [
     { startKids: 2, maxKids: 2, slots: 2, pressure: true },
@@ -85,29 +85,25 @@ testRules({
   ],
   'kids without anything to keep alive are told nothing': [
     { startKids: 1, maxKids: 1 },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch;
-      pass 1000: overloadBegan`,
+    '1 serves; come 1: unwatch; pass 1000: overloadBegan',
   ],
   'an overload of less than 100 ms is not told at all': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch; pass 99;
-      1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1; pass 5000: watch`,
+      1 serves; come 1: unwatch; pass 99; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
+      pass 5000: watch`,
   ],
   'it is over when nobody has waited in vain for a second': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch;
-      pass 100: overloadBegan; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
-      pass 999: watch; pass 1: overloadEnded 100`,
+      1 serves; come 1: unwatch; pass 100: overloadBegan; 1 finishes: done 1 1; turn: order 1 x 1;
+      1 accepts 1; pass 999: watch; pass 1: overloadEnded 100`,
   ],
   'it is not over while all slots are stuck, though all who waited were shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; come 1: overloadBegan, turnAway 1;
-      shed 1: shed 1; turn: watch; pass 10000; 1 finishes: done 1 1;
-      turn: overloadEnded 0 (but once one is free)`,
+      1 takes; come 1: overloadBegan, turnAway 1; shed 1: shed 1; turn: watch; pass 10000;
+      1 finishes: done 1 1; turn: overloadEnded 0 (but once one is free)`,
   ],
   'of many connections held the three oldest are named': [
     { startKids: 5, maxKids: 5 },
@@ -121,22 +117,18 @@ testRules({
   ],
   'abrupt overload is told at once and sheds all that wait, and no more': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
-    `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch;
-      come 5: unwatch, overloadBegan, turnAway 5; shed 5: shed 5; turn: watch`,
+    '1 serves; come 5: unwatch, overloadBegan, turnAway 5; shed 5: shed 5; turn: watch',
   ],
   'if connections seem to wait but none can be shed, the next turn does not try': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch;
-      come 5: unwatch, overloadBegan, turnAway 5; shed 0; turn; pass 1: turnAway 5;
+      1 serves; come 5: unwatch, overloadBegan, turnAway 5; shed 0; turn; pass 1: turnAway 5;
       turn: turnAway 5 (it tries a millisecond later)`,
   ],
   'abrupt overload sheds a bounded burst a turn, and takes another turn at once': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch;
-      come 74: unwatch, overloadBegan, turnAway 64; shed 64: shed 64; turn: turnAway 10;
+      1 serves; come 74: unwatch, overloadBegan, turnAway 64; shed 64: shed 64; turn: turnAway 10;
       shed 10: shed 10`,
   ],
   'nobody is shed while a kid is idle, about to answer, on its way, or may be spawned': [
@@ -155,8 +147,7 @@ testRules({
   'a shed that ran short of descriptors gives the listener a rest': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch;
-      come 5: unwatch, overloadBegan, turnAway 5; shed 2 EMFILE: shed 2, listenerRests EMFILE;
-      pass 99; pass 1: turnAway 3`,
+      1 serves; come 5: unwatch, overloadBegan, turnAway 5;
+      shed 2 EMFILE: shed 2, listenerRests EMFILE; pass 99; pass 1: turnAway 3`,
   ],
 })

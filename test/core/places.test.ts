@@ -112,7 +112,7 @@ testRules({
   'idle connections of the old kid end after a second': [
     { startKids: 1, maxKids: 1, leastKids: 1, reloadStep: 0, pressure: true },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says park 1 1; reload;
-      turn: watch, leaving 1 reload, leave 1; pass 990; pass 20: unpark 1 stop`,
+      1 takes; 1 says park 1 1; reload; turn: watch, leaving 1 reload, leave 1; pass 990;
+      pass 20: unpark 1 stop`,
   ],
 })

@@ -78,7 +78,7 @@ testRules({
   ],
   'the pool grows while connections wait, as far as maxKids': [
     { startKids: 1, maxKids: 3 },
-    'come 1: unwatch, order 1 x 1; 1 accepts 1; come 9: spawn 2; turn: spawn 3; turn',
+    '1 takes; come 9: spawn 2; turn: spawn 3; turn',
   ],
   'kids that are idle in the meantime need no more kids': [
     { startKids: 2, maxKids: 9 },

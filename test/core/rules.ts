@@ -52,6 +52,13 @@ const acts: Readonly<
   kill: (scene, _, kid) => scene.feed({ type: 'kill', kid }),
 }
 
+/** How many stories begin, and what that stands for. The number after `parks` is that of the order. */
+const usual = [
+  [/(\d+) parks (\d+)/g, '$1 takes; $1 says park $2 1; turn: watch'],
+  [/(\d+) serves\b/g, '$1 takes; turn: watch'],
+  [/(\d+) takes\b/g, 'come 1: unwatch, order $1 x 1; $1 accepts 1'],
+] as const
+
 /** What the core answers with, in a few words. */
 export function wordsOf(effect: Effect): string {
   switch (effect.type) {
@@ -116,7 +123,8 @@ function tell(scene: Scene, step: string): string {
 export function testRules(rules: Readonly<Record<string, Rule>>): void {
   for (const [rule, [settings, story]] of Object.entries(rules)) {
     t.test(rule, async (t) => {
-      const steps = story
+      const steps = usual
+        .reduce((text, [short, long]) => text.replace(short, long), story)
         .replace(/\([^)]*\)/g, '')
         .replace(/\s+/g, ' ')
         .trim()

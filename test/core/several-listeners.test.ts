@@ -54,7 +54,7 @@ testRules({
   'abrupt overload sheds of both what nobody can take': [
     { startKids: 1, maxKids: 1, depthKnown: [true, true], overload: 'abrupt' },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; arrive 2: unwatch;
-      arrive 3 at 1: unwatch 1; turn: overloadBegan, turnAway 2, turnAway 1 3`,
+      1 serves; arrive 2: unwatch; arrive 3 at 1: unwatch 1;
+      turn: overloadBegan, turnAway 2, turnAway 1 3`,
   ],
 })

@@ -143,16 +143,15 @@ testRules({
   'a busy kid gets its next order when connections wait, and only one': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 2: unwatch, next 1 x 1;
-      kids: booked; come 1 (a kid has one order at a time); count orders standing: 2, 1`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 2: unwatch, next 1 x 1; kids: booked; come 1 (a kid has one order at a time);
+      count orders standing: 2, 1`,
   ],
   'the end and the answer come together, and the next order goes out': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 2: unwatch, next 1 x 1;
-      1 finishes: done 1 1; 1 accepts 1; kids: busy; turn: next 1 x 1;
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 2: unwatch, next 1 x 1; 1 finishes: done 1 1; 1 accepts 1; kids: busy; turn: next 1 x 1;
       count accepted done empty late: 2, 1, 0, 0`,
   ],
   'who is idle first is ordered as if there were no standing orders': [
@@ -177,28 +176,25 @@ testRules({
   'acceptTimeout begins when a slot is free': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch, next 1 x 1;
-      pass 5000: overloadBegan; 1 finishes: done 1 1;
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; pass 5000: overloadBegan; 1 finishes: done 1 1;
       kids: booked (it gets no other order meanwhile); pass 999;
       pass 1: kill 1 for accept timeout, spawn 2`,
   ],
   'the parked connection that takes the slot again stops that time': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch, next 1 x 1;
-      1 says park 1 1; pass 500: overloadBegan; 1 says resume 1 1; pass 5000;
-      1 finishes: done 1 1; pass 999; 1 accepts 1; kids: busy`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 says park 1 1; pass 500: overloadBegan; 1 says resume 1 1;
+      pass 5000; 1 finishes: done 1 1; pass 999; 1 accepts 1; kids: busy`,
   ],
   'a kid that declines while it is busy gets no further standing order': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch, next 1 x 1;
-      1 accepts 0; kids: busy; come 1 (or the two would do nothing else);
-      1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
-      turn: next 1 x 1 (until it has accepted again)`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 accepts 0; kids: busy;
+      come 1 (or the two would do nothing else); 1 finishes: done 1 1; turn: order 1 x 1;
+      1 accepts 1; turn: next 1 x 1 (until it has accepted again)`,
   ],
   'no kid gets one while another is idle': [
     { startKids: 2, maxKids: 2 },
@@ -228,17 +224,14 @@ testRules({
   'a slow kid is ordered for one at a time': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; pass 5; 1 finishes: done 1 1;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; come 7: next 1 x 1`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; pass 5;
+      1 finishes: done 1 1; 1 takes; come 7: next 1 x 1`,
   ],
   'a kid that dies during such an order has accepted no more than its slots': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 finishes: done 1 1;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; come 99: next 1 x 8;
-      1 dies: lost 1 and 1 of 1, gone 1`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 finishes: done 1 1;
+      1 takes; come 99: next 1 x 8; 1 dies: lost 1 and 1 of 1, gone 1`,
   ],
   'a listener at which few wait is not forgotten beside a full one': [
     { startKids: 2, maxKids: 2, depthKnown: [true, true] },
@@ -253,41 +246,38 @@ testRules({
   ],
   'a kid that has not asked for standing orders gets none': [
     { startKids: 1, maxKids: 1 },
-    'come 1: unwatch, order 1 x 1; 1 accepts 1; come 3',
+    '1 takes; come 3',
   ],
   'nor does one in which requests wait, once that is known': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; 1 says park 1 1;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; 1 says waiting 1; come 3`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 says park 1 1;
+      1 takes; 1 says waiting 1; come 3`,
   ],
   'a stop serves what waits, and gives no standing order': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 2: unwatch, next 1 x 1;
-      stop; 1 finishes: done 1 1; 1 accepts 1; turn; 1 finishes: done 1 1; turn: order 1 x 1`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 2: unwatch, next 1 x 1; stop; 1 finishes: done 1 1; 1 accepts 1; turn;
+      1 finishes: done 1 1; turn: order 1 x 1`,
   ],
   'a kid that leaves answers 0, whenever that is': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch, next 1 x 1;
-      1 says leaving tired: leaving 1 tired; 1 accepts 0; 1 finishes: done 1 1;
-      pass 2000: spawn 2; 1 dies: gone 1`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 says leaving tired: leaving 1 tired; 1 accepts 0;
+      1 finishes: done 1 1; pass 2000: spawn 2; 1 dies: gone 1`,
   ],
   'a kid that dies may have accepted for its standing order': [
     { startKids: 1, maxKids: 1 },
     `
-      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn;
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 1: unwatch, next 1 x 1;
-      1 dies: lost 1 and 1 of 1, gone 1; kids`,
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 dies: lost 1 and 1 of 1, gone 1; kids`,
   ],
   'a quick kid gets no standing order for what another idle kid is ordered': [
     { startKids: 2, maxKids: 2, slots: 4 },
     `
-      up next; come 1: unwatch, order 2 x 1; 2 accepts 1; 2 finishes: done 2 1;
-      come 1: order 2 x 1; 2 accepts 1; come 4: order 1 x 3, order 2 x 1`,
+      up next; 2 takes; 2 finishes: done 2 1; come 1: order 2 x 1; 2 accepts 1;
+      come 4: order 1 x 3, order 2 x 1`,
   ],
 })

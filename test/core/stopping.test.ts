@@ -67,10 +67,9 @@ testRules({
   'it serves what was queued when it began, counted once, and not what came later': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; turn: watch; come 2: unwatch; stop; arrive 5;
-      1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1;
-      turn: order 1 x 1; 1 accepts 1; turn: leave 1, closeListener;
-      count accepted abandoned: 3, 5`,
+      1 serves; come 2: unwatch; stop; arrive 5; 1 finishes: done 1 1; turn: order 1 x 1;
+      1 accepts 1; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
+      turn: leave 1, closeListener; count accepted abandoned: 3, 5`,
   ],
   'an order that is out when it begins counts among what was queued': [
     { startKids: 1, maxKids: 1 },
@@ -95,9 +94,8 @@ testRules({
   'after stopTimeout everybody goes, and what is left is counted': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000 },
     `
-      come 1: unwatch, order 1 x 1; 1 accepts 1; come 4; stop; pass 29999;
-      pass 1: leave 1, closeListener; pass 1: kill 1 for stop timeout;
-      1 dies: lost 1 and 0 of 1, gone 1, stopped`,
+      1 takes; come 4; stop; pass 29999; pass 1: leave 1, closeListener;
+      pass 1: kill 1 for stop timeout; 1 dies: lost 1 and 0 of 1, gone 1, stopped`,
   ],
   'no kid is spawned once a stop is on': [
     { startKids: 2, maxKids: 9, readyTimeout: never },

@@ -50,13 +50,11 @@ testRules({
     { startKids: 3, maxKids: 3, leastKids: 3, reloadStep: 'all', pressure: true },
     `
       reload; turn: spawn 4; turn: spawn 5; turn: spawn 6;
-      kids: idle, idle, idle, pending, pending, pending; 4 says idle 1; 5 says idle 1;
-      pass 9500;
-      kids: idle, idle, idle, pending, pending, pending (who has said idle is not late);
-      come 1: unwatch, order 3 x 1; 3 accepts 1; 6 says idle 1;
+      kids: idle, idle, idle, pending, pending, pending; 4 says idle 1; 5 says idle 1; pass 9500;
+      kids: idle, idle, idle, pending, pending, pending (who has said idle is not late); 3 takes;
+      6 says idle 1;
       turn: closing 1, closing 2, closing 3, watch (old kids announce the end of their connections);
-      come 1: unwatch, order 2 x 1; 2 accepts 1; 2 says park 2 1; pass 990: watch;
-      kids: idle, idle, busy, pending, pending, pending;
+      2 takes; 2 says park 2 1; pass 990: watch; kids: idle, idle, busy, pending, pending, pending;
       pass 20: up 4, leaving 1 reload, leave 1, up 5, leaving 2 reload, leave 2, up 6, leaving 3 reload, leave 3, reloaded, unpark 2 stop (no client goes on with the old release);
       come 3: unwatch, order 6 x 1, order 5 x 1, order 4 x 1`,
   ],
