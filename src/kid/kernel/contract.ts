@@ -106,6 +106,8 @@ export interface Slot {
    */
   onUnpark(listener: () => void): void
   onCrowd(listener: (excess: number) => void): void
+  /** Older copies of preforkd call this after each request. The kid notices itself that it was held up. */
+  heldUp(): void
 }
 
 /** The socket that the kid has accepted. Only older copies of preforkd/http still have another one on top of it. */

@@ -144,6 +144,7 @@ export class Serving {
       isAtWork: undefined,
       isDetached: false,
       cut: () => void this.cut++,
+      heldUp: () => {},
       get shouldEnd() {
         return serving.shouldEnd
       },

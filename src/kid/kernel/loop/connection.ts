@@ -238,6 +238,8 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     this.#all.crowd.listeners.add(listener)
   }
 
+  heldUp(): void {}
+
   /** Aborted when the client has gone. */
   get gone(): AbortSignal {
     this.#gone ??= new AbortController()
