@@ -16,6 +16,8 @@ t.setTimeout(0)
 /** Folders whose tests only compute: one process for all files. */
 const pure =
   /^test\/(core|options|protocol|kid\/kernel\/book|tools\/simulate(?!\/queues)|explore(?!\/further))\//
+/** These need older releases, which one process builds once. */
+const released = /^test\/release\/(?!testament)/
 /** These count what their process has open, so no others may run there. */
 const countsItsOwn =
   /^test\/(system\/|parent\/server\/open-all|features\/(handed-in\/adopt|http\/apps|service\/notify))/
@@ -64,12 +66,14 @@ async function run(files) {
 
 if (process.env.TAP !== '1') report('terse', t, new Map())
 
-const computing = files.filter((file) => pure.test(file))
+const [computing, older] = [pure, released].map((kind) => files.filter((file) => kind.test(file)))
 const alone = files.filter((file) => countsItsOwn.test(file))
-const others = files.filter((file) => !pure.test(file) && !countsItsOwn.test(file))
+const others = files.filter(
+  (file) => ![pure, released, countsItsOwn].some((kind) => kind.test(file)),
+)
 const cores = availableParallelism()
 // They wait for processes and clients more than they compute. CI has the time to disturb them less.
 t.jobs = process.env.CI === undefined ? 2 * cores : cores
 const mixed = dealt(others).sort((one, other) => slowIn(other) - slowIn(one))
-const processes = [computing, ...mixed, ...alone.map((file) => [file])]
+const processes = [computing, older, ...mixed, ...alone.map((file) => [file])]
 await Promise.all(processes.filter((files) => files.length > 0).map(run))

@@ -8,7 +8,7 @@ import { test } from 'tap'
 import { until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { Deploy, Signalled, version } from '../process/deploy.js'
-import { commandOf, install, release, today } from './releases.js'
+import { commandOf, install, noHistory, release, releases, today } from './releases.js'
 
 /** Kills each kid, and waits until others have taken their places. */
 async function killKids(server: Signalled): Promise<void> {
@@ -66,31 +66,35 @@ test('a server whose release and Node.js are removed serves on, and can be steer
   await server.end(t)
 })
 
-test('another release may be installed over the one that runs', async (t) => {
-  const old = await release(t)
-  if (old === undefined) return
-  for (const [runs, comes] of [
-    [old, today],
-    [today, old],
-  ] as const) {
-    const deploy = new Deploy(t)
-    const folder = deploy.path('release')
-    install(runs, folder)
-    const args = ['--handler', deploy.handler, '--kids', '2']
-    const server = new Signalled(t, args, undefined, { program: commandOf(folder) })
-    await server.said(/^ready: /)
-    rmSync(folder, { recursive: true })
-    install(comes, folder)
-    await killKids(server)
-    await server.serves('one')
-    await reload(server, deploy)
-    await server.end(t)
-  }
-})
+for (const commit of releases) {
+  test(`${commit} and this release may be installed over each other while one runs`, {
+    skip: noHistory,
+  }, async (t) => {
+    const old = release(commit)
+    for (const [runs, comes] of [
+      [old, today],
+      [today, old],
+    ] as const) {
+      const deploy = new Deploy(t)
+      const folder = deploy.path('release')
+      install(runs, folder)
+      const args = ['--handler', deploy.handler, '--kids', '2']
+      const server = new Signalled(t, args, undefined, { program: commandOf(folder) })
+      await server.said(/^ready: /)
+      rmSync(folder, { recursive: true })
+      install(comes, folder)
+      await killKids(server)
+      await server.serves('one')
+      await reload(server, deploy)
+      await server.end(t)
+    }
+  })
+}
 
-test('a server of the last release whose files were removed serves on, whoever looks for it', async (t) => {
-  const old = await release(t)
-  if (old === undefined) return
+test('a server of release 0.1.0 whose files were removed serves on, whoever looks for it', {
+  skip: noHistory,
+}, async (t) => {
+  const old = release('ed51a5a')
   const deploy = new Deploy(t)
   const env = { XDG_RUNTIME_DIR: deploy.path('.') }
   for (const [at, control] of ['on', deploy.path('control')].entries()) {

@@ -1,13 +1,9 @@
 /** What was made for an earlier release works: programs that embed it, scripts, monitors, and kids in every language. */
 
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'tap'
-import { type Offer, offersOf } from './offer/all.js'
-import { textsOf } from './offer/log-lines.js'
-import { today } from './releases.js'
-
-const lists = join(today, 'test/release/offers')
+import { offersOf } from './offer/all.js'
+import { logLinesOf, textsOf } from './offer/log-lines.js'
+import { noHistory, release, releases, today } from './releases.js'
 
 /** What is gone on purpose, by the reason. CHANGELOG.md tells users of each change that they notice. */
 const reasons: Readonly<Record<string, readonly string[]>> = {
@@ -24,6 +20,9 @@ const reasons: Readonly<Record<string, readonly string[]>> = {
     'log line: reopened access log ...',
     'log line: reopened log file ...',
   ],
+  'this line is the same, but a function fills in the word for kids': [
+    'log line: memory allows no more than ... kids:',
+  ],
   'it still stands alone, and may have a path too': ['flag preforkd --watch'],
   'the kids of a program are a cluster, so they have messages unless that is off': [
     'default of app: messages "off"',
@@ -37,12 +36,15 @@ const reasons: Readonly<Record<string, readonly string[]>> = {
 }
 const gone = new Set(Object.values(reasons).flat())
 
-test('whatever a release has offered is offered still, but for what is gone on purpose', async (t) => {
+test('whatever a release has offered is offered still, but for what is gone on purpose', {
+  skip: noHistory,
+}, async (t) => {
   // A line may be written in one place and logged in another.
   const now = new Set([...(await offersOf(t, today)), ...textsOf(today)])
-  for (const file of readdirSync(lists)) {
-    const { commit, offers }: Offer = JSON.parse(readFileSync(join(lists, file), 'utf8'))
-    t.ok(offers.length > 1_000)
+  for (const commit of releases) {
+    const folder = release(commit)
+    const offers = [...(await offersOf(t, folder)), ...logLinesOf(folder)]
+    t.ok(offers.length > 2_000, `${commit} offers ${offers.length} things`)
     const missing = offers.filter((line) => !now.has(line) && !gone.has(line))
     t.same(missing, [], `all that ${commit} offered is there`)
   }

@@ -1,25 +1,23 @@
 /** Older releases of preforkd, built from the history of this repository, for tests in which two releases meet. */
 
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import {
   cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   renameSync,
   rmSync,
   symlinkSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Test } from 'tap'
 
 /** The checkout that is tested. */
 export const today = fileURLToPath(new URL('../..', import.meta.url))
 
-/** The commit of the latest release. */
-export const lastRelease = 'ed51a5a'
+/** The commits that users may have, the oldest first. */
+export const releases = ['ed51a5a', '7660b66'] as const
 
 /** What a package consists of that someone has installed, and built there. The page has moved. */
 const parts = [
@@ -27,50 +25,34 @@ const parts = [
   ...['admin', 'parent/admin', 'features/admin'].map((home) => `src/${home}/page.html`),
 ]
 
-/**
- * Returns the folder of a built release, as a checkout has it. Builds it if that was not done before, which takes some
- * seconds. If it cannot be built here, says so in a comment and returns undefined: then leave out the test.
- */
-export async function release(t: Test, commit = lastRelease): Promise<string | undefined> {
-  const folder = join(today, '.tap/releases', commit)
+/** For `skip`. */
+export const noHistory =
+  spawnSync('git', ['cat-file', '-e', releases[0]], { cwd: today }).status !== 0 &&
+  'needs a clone with the whole history'
+
+/** Returns the folder of a release, built by its own command. The first time that takes half a minute. */
+export function release(commit: (typeof releases)[number]): string {
+  const folder = join(today, '.tap/released', commit)
   if (existsSync(folder)) return folder
-  // Several tests may do this at once, in one process too. Each has a folder of its own until the release is complete.
+  // Another run may do this at the same time. Each has a folder of its own until the release is complete.
   mkdirSync(dirname(folder), { recursive: true })
   const beside = mkdtempSync(`${folder}.`)
   try {
-    build(commit, beside)
-    renameSync(beside, folder)
+    const input = execFileSync('git', ['archive', commit], { cwd: today, maxBuffer: 2 ** 28 })
+    execFileSync('tar', ['-x', '-C', beside], { input })
+    symlinkSync(join(today, 'node_modules'), join(beside, 'node_modules'))
+    // The build of ed51a5a ends with tsc, which would miss the types of a package that we no longer have.
+    const unchecked = commit === 'ed51a5a' ? ['--', '--noCheck'] : []
+    execFileSync('npm', ['run', 'build', ...unchecked], {
+      cwd: beside,
+      stdio: 'pipe',
+      encoding: 'utf8',
+    })
+    if (!existsSync(folder)) renameSync(beside, folder)
     return folder
-  } catch (error) {
-    if (existsSync(folder)) return folder
-    const [line] = String((error as { stderr?: unknown }).stderr || error)
-      .trim()
-      .split('\n')
-    t.comment(`skipped: release ${commit} cannot be built here: ${line}`)
-    return undefined
   } finally {
     rmSync(beside, { recursive: true, force: true })
   }
-}
-
-function build(commit: string, folder: string): void {
-  const archive = execFileSync('git', ['archive', commit], {
-    cwd: today,
-    stdio: 'pipe',
-    maxBuffer: 2 ** 28,
-  })
-  execFileSync('tar', ['-x', '-C', folder], { input: archive, stdio: 'pipe' })
-  symlinkSync(join(today, 'node_modules'), join(folder, 'node_modules'))
-  execFileSync('npm', ['run', 'build:addons'], { cwd: folder, stdio: 'pipe', encoding: 'utf8' })
-  // Its types were checked when it was released, and take most of the time of `npm run build`.
-  const sources = readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' })
-  const files = sources.filter((file) => file.endsWith('.ts')).map((file) => `src/${file}`)
-  const how = ['--outbase=src', '--outdir=dist', '--format=esm', '--platform=node']
-  // Its functions would leave a process of esbuild to this one.
-  execFileSync('npx', ['esbuild', ...files, ...how, '--target=node20', '--log-level=silent'], {
-    cwd: folder,
-    stdio: 'pipe',
-  })
 }
 
 /** Lays a release, or the checkout that is tested, into a new folder, as if it were installed there. */

@@ -1,12 +1,14 @@
-/** An upgrade from the latest release to this checkout and back, under load; and what a release says of one it cannot read. */
+/** An upgrade from each release to this checkout and back, under load; and what a release says of one it cannot read. */
 
 import { renameSync, symlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { Connection } from '../clients/http.js'
+import { request } from '../features/scgi/requests.js'
+import { complaints } from '../harness/complaints.js'
 import { isAlive, until } from '../harness/processes.js'
-import { Run } from '../harness/run.js'
+import { printed, type Run, serve } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
-import { commandOf, install, release, today } from './releases.js'
+import { commandOf, install, noHistory, release, releases, today } from './releases.js'
 
 /** How often a server goes there and back: `ROUNDS=5` for figures. */
 const rounds = Number(process.env.ROUNDS ?? 1)
@@ -36,66 +38,93 @@ const remembers = `export default async (socket, { store }) => {
   socket.end('first ' + (await store.get('first')))
 }\n`
 
-test('a server of the latest release is upgraded to this one and back, and no client fails', async (t) => {
-  const old = await release(t)
-  if (old === undefined) return
-  const deploy = new Releases(t, { old, today }, remembers)
-  deploy.use('old')
-  const pidFile = deploy.path('pid')
-  const args = ['--handler', deploy.handler, '--kids', '2', '--messages', 'on']
-  const server = new Signalled(t, [...args, '--pid-file', pidFile], undefined, {
-    program: deploy.program,
-  })
-  await server.said(/^ready: /)
-  const first = `first ${server.parent}`
-  server.clients.begin(8)
-  await server.clients.more(50)
-  for (let round = 0; round < 2 * rounds; round++) {
-    deploy.use(round % 2 === 0 ? 'today' : 'old')
-    const before = server.parent
-    server.signal('SIGUSR2')
-    await server.said(/^(ready: |upgrade failed)/, round + 2)
-    t.same(server.lines(/^upgrade failed/), [])
-    await until(() => !isAlive(before), 'the old parent to end')
-    t.equal(await server.ask(), first, 'what kids share is still there')
+for (const commit of releases) {
+  test(`a server of ${commit} is upgraded to this release and back, and no client fails`, {
+    skip: noHistory,
+  }, async (t) => {
+    const old = release(commit)
+    const deploy = new Releases(t, { old, today }, remembers)
+    deploy.use('old')
+    const pidFile = deploy.path('pid')
+    const args = ['--handler', deploy.handler, '--kids', '2', '--messages', 'on']
+    const server = new Signalled(t, [...args, '--pid-file', pidFile], undefined, {
+      program: deploy.program,
+    })
+    await server.said(/^ready: /)
+    const first = `first ${server.parent}`
+    server.clients.begin(8)
     await server.clients.more(50)
-  }
-  t.comment(`${server.clients.ledger.sent} clients`)
-  await server.end(t, [pidFile, `${pidFile}.old`])
-})
-
-const web = `import { createServer } from 'node:http'
-import { http, kidOf } from 'preforkd/http'
-const server = createServer((request, response) => {
-  kidOf(request).label(request.url)
-  response.end('hello')
-})
-export default http(server)\n`
-
-test('an app, its server and the command that steers it may have different releases of preforkd', async (t) => {
-  const old = await release(t)
-  if (old === undefined) return
-  for (const [server, app] of [
-    [today, old],
-    [old, today],
-  ] as const) {
-    const deploy = new Deploy(t, web)
-    install(app, deploy.path('node_modules/preforkd'))
-    const control = ['--control', deploy.path('control')]
-    const args = ['--handler', deploy.handler, '--protocol', 'http', '--listen', '127.0.0.1:0']
-    const run = new Run(t, [...args, ...control, '--kids', '1'], { program: commandOf(server) })
-    await run.ready()
-    const connection = new Connection(run.address())
-    for (let request = 0; request < 3; request++) {
-      t.equal((await connection.ask({ path: '/' })).text, 'hello')
+    for (let round = 0; round < 2 * rounds; round++) {
+      deploy.use(round % 2 === 0 ? 'today' : 'old')
+      const before = server.parent
+      server.signal('SIGUSR2')
+      await server.said(/^(ready: |upgrade failed)/, round + 2)
+      t.same(server.lines(/^upgrade failed/), [])
+      await until(() => !isAlive(before), 'the old parent to end')
+      t.equal(await server.ask(), first, 'what kids share is still there')
+      await server.clients.more(50)
     }
-    const ctl = new Run(t, ['ctl', 'kids', ...control], { program: commandOf(app) })
-    t.equal(await ctl.end(t), 0)
-    t.match(ctl.stdout, /^kid +pid .*\n +1 /, 'preforkd ctl of the other release finds its way')
-    await run.stop(t)
-    t.strictSame(
-      run.log.filter(({ level }) => level > 40),
-      [],
-    )
+    t.comment(`${server.clients.ledger.sent} clients`)
+    await server.end(t, [pidFile, `${pidFile}.old`])
+  })
+}
+
+const ofScgi = (run: Run) => run.ask({ send: String(request()) })
+
+/** For each entry point of the package: an app that leaves all to its own copy, its flags, and a client that gets a hello. */
+const apps: Record<string, [text: string, flags: string[], ask: (run: Run) => Promise<string>]> = {
+  'http and metrics': [
+    `import { createServer } from 'node:http'
+    import { http, kidOf } from 'preforkd/http'
+    import { shareMetrics } from 'preforkd/metrics'
+    export const setup = (kid) => shareMetrics(kid, { getMetricsAsJSON: () => [] })
+    export default http(createServer((request, response) => {
+      kidOf(request).label(request.url)
+      if (request.url === '/') response.end('hello')
+      else if (request.url === '/echo') request.pipe(response)
+      else response.write('never ends')
+    }))`,
+    ['--protocol', 'http', '--messages', 'on'],
+    async (run) => {
+      const [gone, kept] = [new Connection(run.address()), new Connection(run.address())]
+      await gone.ask({ path: '/endless', taking: () => gone.leave('reset') })
+      await Promise.all([kept.ask({ path: '/' }), kept.ask({ path: '/' })])
+      return (await kept.ask({ path: '/echo', body: 'hello' })).text
+    },
+  ],
+  scgi: [
+    `import { scgi } from 'preforkd/scgi'
+    export default scgi((env, body, out) => void out.end('hello'))`,
+    [],
+    ofScgi,
+  ],
+  blocking: [
+    `import { produceCgiLike } from 'preforkd/blocking'
+    export default produceCgiLike((env, size, { print }) => print('\\nhello'))`,
+    ['--protocol', 'scgi', '--blocking', 'on'],
+    ofScgi,
+  ],
+}
+
+for (const commit of releases) {
+  for (const [name, [text, flags, ask]] of Object.entries(apps)) {
+    const title = `${name}: an app, its server and the command may be of ${commit} or of this release`
+    test(title, { skip: noHistory }, async (t) => {
+      for (const [server, app] of [
+        [today, release(commit)],
+        [release(commit), today],
+      ] as const) {
+        const deploy = new Deploy(t, text)
+        install(app, deploy.path('node_modules/preforkd'))
+        const control = ['--control', deploy.path('control')]
+        const args = ['--handler', deploy.handler, ...flags, ...control]
+        const run = await serve(t, args, { program: commandOf(server) })
+        t.match(await ask(run), 'hello')
+        const kids = await printed(t, ['ctl', 'kids', ...control], { program: commandOf(app) })
+        t.match(kids, /^kid +pid .*\n +1 /, 'preforkd ctl of the other release finds the first kid')
+        await run.stop(t)
+        t.strictSame(complaints(run.log), [])
+      }
+    })
   }
-})
+}

@@ -6,12 +6,6 @@ import { exportsOf } from './exports.js'
 import { optionsOf, serversWithAll } from './options.js'
 import { runningOf } from './running.js'
 
-/** A list of a release. It is committed, and each later release must offer the same. */
-export interface Offer {
-  readonly commit: string
-  readonly offers: readonly string[]
-}
-
 /**
  * What programs use: exports, types and options. What people and other programs use: the command, the status of a server, and
  * the protocol of kids.
