@@ -32,6 +32,21 @@ t.test('a kid that is not up, and for whom nobody waits, has 1 s to leave', asyn
   t.strictSame(names(scene.pass(10_000)), [], 'the other has its client')
 })
 
+t.test('a kid that is killed in a stop is told of with the time that it had', async (t) => {
+  for (const [graceful, time] of [
+    [true, 3_000],
+    [false, 1_000],
+  ] as const) {
+    const scene = Scene.ready({ startKids: 1, maxKids: 1, stopTimeout: 3_000 })
+    // In a graceful stop it is told to leave only at the end, because a client waits for its slot.
+    scene.rush(2)
+    scene.answers(1, 1)
+    scene.stop(graceful)
+    const kill = [...scene.pass(time), ...scene.turn()].find(({ type }) => type === 'kill')
+    t.match(kill, { detail: `was to leave and had not after ${time} ms` })
+  }
+})
+
 t.test('a kid that is told to leave while its order is out answers it', async (t) => {
   const scene = Scene.ready({ startKids: 1, maxKids: 1 })
   scene.rush()

@@ -1,0 +1,72 @@
+/** Work that waits for a slot depends on timers: for a slot that is kept for the backlog, and for shedAfter. */
+
+import t from 'tap'
+import { Work } from '../../../../src/kid/kernel/contract.js'
+import { Connection, type Owner } from '../../../../src/kid/kernel/loop/connection.js'
+import type { Inheritance } from '../../../../src/kid/kernel/loop/inheritance.js'
+import { type Commands, Loop } from '../../../../src/kid/kernel/loop/loop.js'
+import type { World } from '../../../../src/kid/kernel/loop/world.js'
+
+const none = () => {}
+
+/** A kid with one slot and a clock that the test sets. Connections wait in its backlog, but no order comes. */
+function made(shedAfter?: number) {
+  let now = 0
+  const timers = new Set<{ at: number; call: () => void }>()
+  const world = {
+    ...{ setTitle: none, setImmediate: none, watch: none, isReadable: () => true, now: () => now },
+    setTimeout(call: () => void, time: number) {
+      const timer = { at: now + time, call, unref: () => timer }
+      timers.add(timer)
+      return timer
+    },
+    clearTimeout: timers.delete.bind(timers),
+  } as unknown as World
+  const settings = { serves: { kind: 'handler' }, slots: 1, lateAfter: 5, shedAfter }
+  const inheritance = { number: 1, listeners: [{ fd: 3 }], features: new Set(), settings }
+  const loop = new Loop(world, inheritance as unknown as Inheritance, {} as Commands)
+  const owner = { loop, world, settings, parks: true, crowd: { grown: none } }
+  const heard: string[] = []
+  /** A request on an idle connection. Returns what ends it. */
+  const ask = (name: string) => {
+    const connection = new Connection(owner as unknown as Owner, 1, {} as never, undefined)
+    Object.assign(connection, { works: 0, told: 'parked' })
+    loop.book.parked++
+    const work = new Work(
+      () => heard.push(`${name} begins`),
+      () => heard.push(`${name} is refused`) > 0,
+    )
+    connection.ask(work)
+    return () => connection.end(work)
+  }
+  /** Lets time pass. Timers come that are due, or will be within `early`. */
+  const pass = (time: number, early = 0) => {
+    now += time
+    for (const timer of [...timers])
+      if (timer.at <= now + early && timers.delete(timer)) timer.call()
+  }
+  return { heard, ask, pass }
+}
+
+t.test('a slot that is kept in vain goes to a request, also if its timer is early', async (t) => {
+  const { heard, ask, pass } = made()
+  const [endFirst, endSecond] = [ask('first'), ask('second')]
+  ask('third')
+  pass(1)
+  endFirst()
+  endSecond()
+  pass(4, 1)
+  t.strictSame(heard, ['first begins', 'second begins'], "it is the backlog's turn")
+  pass(1)
+  t.strictSame(heard.slice(2), ['third begins'])
+})
+
+t.test('a request that was refused gets no slot afterwards', async (t) => {
+  const { heard, ask, pass } = made(100)
+  const endFirst = ask('first')
+  ask('second')
+  pass(100)
+  endFirst()
+  ask('third')
+  t.strictSame(heard, ['first begins', 'second is refused', 'third begins'])
+})

@@ -1,0 +1,18 @@
+/** The pipes to a kid, without a kid: the test has its ends. */
+
+import t from 'tap'
+import { KidPipes } from '../../src/parent/kids/kid-pipes.js'
+import { openPipe, writeText } from '../../src/system/descriptors.js'
+
+t.test('what a kid has said counts, also if its death is noticed first', async (t) => {
+  const heard: string[] = []
+  const pipes = new KidPipes(
+    { status: ({ type }) => void heard.push(type), broke: t.fail, hangup: () => {} },
+    openPipe,
+  )
+  const [, statusFd] = pipes.spareFds
+  writeText(statusFd, 'accepted 1 1\ndone 1 1\n')
+  pipes.start()
+  pipes.reaped()
+  t.strictSame(heard, ['accepted', 'done'])
+})
