@@ -42,8 +42,8 @@ void test('the look after a row finds what is wrong', async (t) => {
 /** Rows that are run in every column: a kid dies, another changes the listener, and the parent has no descriptor left. */
 const everywhere = [2, 39, 46]
 
-// They wait for processes more than they compute.
-void test('rows', { jobs: 3 }, async (t) => {
+// They wait for processes more than they compute. But `npm run mutants` must know which row runs.
+void test('rows', { jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1 }, async (t) => {
   for (const row of rows) {
     if (!('run' in row) || !row.quick) continue
     for (const column of everywhere.includes(row.number) ? columns : (['plain'] as const)) {

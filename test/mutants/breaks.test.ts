@@ -1,7 +1,8 @@
 /** That each kind of break is made, and that changes which nobody could notice are not. */
 
+import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
-import { breaksOf, broken } from './breaks.js'
+import { type Break, breaksOf, broken, probed } from './breaks.js'
 
 const made: readonly [kind: string, source: string, ...results: string[]][] = [
   ['negate a condition', 'if (a) b()', 'if (!(a)) b()'],
@@ -47,5 +48,27 @@ for (const [why, source, kind] of equivalent) {
       breaksOf(source).filter((each) => each.kind === kind),
       [],
     )
+  })
+}
+
+const probes: readonly [kind: string, body: string, differsAt: number][] = [
+  ['leave out a branch', 'if (n === 1) return 7', 1],
+  ['move a limit by one', 'return n < 2', 2],
+  ['leave out a part of a condition', 'return n > 0 && n < 2', 2],
+]
+
+for (const [kind, body, differsAt] of probes) {
+  t.test(`the probe of "${kind}" changes nothing, and tells only where that would`, async (t) => {
+    const source = `export default (n) => { ${body} }`
+    const one = breaksOf(source).find((each) => each.kind === kind)
+    const notes = `${t.testdir()}/notes`
+    const load = async (text: string) =>
+      (await import(`data:text/javascript,${encodeURIComponent(text)}`)).default
+    for (const n of [0, 1, 2]) {
+      writeFileSync(notes, '')
+      const withProbe = await load(probed(source, one as Break, notes, `${n}`))
+      t.equal(withProbe(n), (await load(source))(n))
+      t.equal(readFileSync(notes, 'utf8') !== '', n === differsAt, `at ${n}`)
+    }
   })
 }

@@ -3,12 +3,17 @@
 import ts from 'typescript'
 
 /** Replaces what stands from `start` to `end` by `text`. */
-export interface Break {
-  /** What it does, in words. */
-  readonly kind: string
+export interface Edit {
   readonly start: number
   readonly end: number
   readonly text: string
+}
+
+export interface Break extends Edit {
+  /** What it does, in words. */
+  readonly kind: string
+  /** Changes nothing, but tells when the break would. See `probed`. */
+  readonly probe: Edit
 }
 
 const token = ts.SyntaxKind
@@ -35,59 +40,77 @@ function sparesWork(statement: ts.IfStatement): boolean {
   return isEmpty && /^return( \[\]| nothing)?$/.test(statement.thenStatement.getText())
 }
 
-type Change = [kind: string, node: ts.Node, text: string]
+const edit = (node: ts.Node, text: string): Edit => ({
+  start: node.getStart(),
+  end: node.end,
+  text,
+})
+
+/** A probe that tells whenever an expression is evaluated, or only if it is true or false. */
+const when = (node: ts.Node, is?: boolean) => edit(node, `$tell(${node.getText()}, ${is})`)
+
+type Change = [kind: string, node: ts.Node, text: string, probe: Edit]
 
 function changesOf(node: ts.Node): Change[] {
+  const negated = (it: ts.Node): Change => [
+    'negate a condition',
+    it,
+    `!(${it.getText()})`,
+    when(it),
+  ]
   if (ts.isIfStatement(node)) {
     const { expression, thenStatement, elseStatement } = node
     if (sparesWork(node)) return []
-    const negated: Change = ['negate a condition', expression, `!(${expression.getText()})`]
-    if (elseStatement === undefined) return [negated, ['leave out a branch', node, ';']]
-    const first = `if (${expression.getText()}) ${thenStatement.getText()}`
-    return [negated, ['leave out a branch', node, first]]
+    const isAlone = elseStatement === undefined
+    const rest = isAlone ? ';' : `if (${expression.getText()}) ${thenStatement.getText()}`
+    return [negated(expression), ['leave out a branch', node, rest, when(expression, isAlone)]]
   }
   if (ts.isConditionalExpression(node)) {
     const { condition, whenTrue, whenFalse } = node
     return [
-      ['negate a condition', condition, `!(${condition.getText()})`],
-      ['leave out a branch', node, `(${whenTrue.getText()})`],
-      ['leave out a branch', node, `(${whenFalse.getText()})`],
+      negated(condition),
+      ['leave out a branch', node, `(${whenTrue.getText()})`, when(condition, false)],
+      ['leave out a branch', node, `(${whenFalse.getText()})`, when(condition, true)],
     ]
   }
   if (ts.isExpressionStatement(node)) {
-    return [['drop a statement', node, ';']]
+    return [['drop a statement', node, ';', edit(node, `$tell(), ${node.getText()}`)]]
   }
   if (ts.isBinaryExpression(node)) {
     const { left, operatorToken, right } = node
     const other = moved.get(operatorToken.kind)
     if (other !== undefined) {
-      return choice.test(node.parent.getText())
-        ? []
-        : [['move a limit by one', operatorToken, other]]
+      if (choice.test(node.parent.getText())) return []
+      const words = [left.getText(), right.getText(), `(a, b) => a ${operatorToken.getText()} b`]
+      return [['move a limit by one', operatorToken, other, edit(node, `$compare(${words})`)]]
     }
     const { kind } = operatorToken
     if (kind !== token.AmpersandAmpersandToken && kind !== token.BarBarToken) return []
-    return [left, right].map((side) => ['leave out a part of a condition', node, side.getText()])
+    return [left, right].map((side) => {
+      const decides = when(side === left ? right : left, kind === token.BarBarToken)
+      return ['leave out a part of a condition', node, side.getText(), decides]
+    })
   }
   if (ts.isCallExpression(node) && /^Math\.(min|max)$/.test(node.expression.getText())) {
     const texts = node.arguments.map((each) => each.getText())
     if (texts.length < 2) return []
     return texts.map((_, left) => {
       const rest = texts.filter((_, at) => at !== left).join(', ')
-      return ['drop a bound', node, `${node.expression.getText()}(${rest})`]
+      return ['drop a bound', node, `${node.expression.getText()}(${rest})`, when(node)]
     })
   }
   // Whoever gets the promise waits for it.
   if (ts.isAwaitExpression(node) && !ts.isReturnStatement(node.parent)) {
-    return [['do not wait', node, node.expression.getText()]]
+    return [['do not wait', node, node.expression.getText(), when(node.expression)]]
   }
   if (ts.isBlock(node) && ts.isFunctionLike(node.parent) && node.statements.length > 1) {
     const [, second] = node.statements as unknown as [ts.Statement, ts.Statement]
-    return [['return early', second, `return\n${second.getText()}`]]
+    const text = second.getText()
+    return [['return early', second, `return\n${text}`, edit(second, `$tell();${text}`)]]
   }
   const isFlag = node.kind === token.TrueKeyword || node.kind === token.FalseKeyword
   if (isFlag && !ts.isLiteralTypeNode(node.parent)) {
-    return [['turn a flag', node, String(node.kind !== token.TrueKeyword)]]
+    return [['turn a flag', node, String(node.kind !== token.TrueKeyword), when(node)]]
   }
   return []
 }
@@ -99,8 +122,8 @@ export function breaksOf(source: string): Break[] {
   const visit = (node: ts.Node): void => {
     // What a log line says, and with which level, is text.
     if (ts.isExpressionStatement(node) && harmless.test(node.getText())) return
-    for (const [kind, place, text] of changesOf(node)) {
-      breaks.push({ kind, start: place.getStart(), end: place.end, text })
+    for (const [kind, place, text, probe] of changesOf(node)) {
+      breaks.push({ ...edit(place, text), kind, probe })
     }
     ts.forEachChild(node, visit)
   }
@@ -108,6 +131,23 @@ export function breaksOf(source: string): Break[] {
   return breaks
 }
 
-export function broken(source: string, { start, end, text }: Break): string {
+export function broken(source: string, { start, end, text }: Edit): string {
   return source.slice(0, start) + text + source.slice(end)
+}
+
+/** The source with the probe of a break. It appends the time and `name` to the file `notes`, at most every 20 ms. */
+export function probed(source: string, { probe }: Break, notes: string, name: string): string {
+  return `${broken(source, probe)}
+    import { appendFileSync as $append } from 'node:fs'
+    var $toldAt
+    function $tell(value, is = Boolean(value)) {
+      if (Boolean(value) !== is || Date.now() - $toldAt < 20) return value
+      $toldAt = Date.now()
+      try { $append(${JSON.stringify(notes)}, $toldAt + ${JSON.stringify(` ${name}\n`)}) } catch {}
+      return value
+    }
+    function $compare(a, b, compare) {
+      $tell(a === b, true)
+      return compare(a, b)
+    }`
 }

@@ -3,7 +3,7 @@
  * which breaks no test notices. It does so in copies of the project. Ends with 1 if there are any.
  */
 
-import { cpSync, mkdirSync, symlinkSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { inCopy, run } from '../copy.mjs'
 
@@ -11,8 +11,10 @@ inCopy('mutants', (folder, copy) => {
   for (const built of ['dist', '.tap/src', 'src/native/build']) {
     cpSync(built, join(copy, built), { recursive: true })
   }
-  // Two are broken, and one stays whole.
-  for (const name of ['1', '2']) {
+  // Kids may run as somebody else.
+  chmodSync(folder, 0o755)
+  // These are broken, and one stays whole.
+  for (const name of ['1', '2', '3', '4']) {
     cpSync(copy, join(folder, name), { recursive: true, verbatimSymlinks: true })
   }
   // The figures stay here.

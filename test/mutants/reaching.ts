@@ -1,91 +1,100 @@
-/** Which tests reach a file of the source, the nearest first. */
+/** Finds out which tests come to where a break would make a difference: all run once, with probes in place of the breaks. */
 
-import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path/posix'
-import { long } from '../long.mjs'
+import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { probed } from './breaks.js'
+import type { Chosen } from './choose.js'
+import { failureOfBuild, failureOfTests, inCopies, inEveryCopy, type Tests } from './copies.js'
 
-/** Whoever imports the built package, or runs it, reaches all of the source. */
-const built = 'dist'
-/** Serve in every usual way, for what only processes show. */
-const processTests = [
-  ...['serving', 'http', 'requests', 'app', 'overload', 'inheritance', 'gone-clients'].map(
-    (name) => `test/process/${name}.test.ts`,
-  ),
-  // What goes wrong in the system, and users.
-  'test/faults/quick.test.ts',
-  'test/user/user.test.ts',
-]
-/** They only compute: one process runs them all, as in `npm test`. */
-const pure = /^test\/(core|options|protocol|kid\/kernel\/book)\//
-/** They read the source or the docs as text, or test the tests. */
-const others = /^test\/(architecture|docs|mutants|package|compare|release|conformance)\b/
+/** They read the source as text, need the history or other hosts, test what is not broken here, or take minutes. */
+const others =
+  /^test\/(architecture|docs|mutants|package|compare|outside|tools|release\/(?!testament)|explore\/further|conformance\/corpus)/
+/** It takes longest, so it begins first. */
+const longest = 'test/faults/quick.test.ts'
+/** Milliseconds: a shorter file is run whole, and of a longer test only some subtests. */
+const short = 3_000
+const long = 30_000
+/** How much earlier than its line says a test may have begun, in milliseconds. */
+const slack = 50
 
-function importsOf(file: string): string[] {
-  // Types reach nothing.
-  const text = readFileSync(file, 'utf8').replace(/^(im|ex)port type [^']*'[^']*'/gm, '')
-  const found = [...text.matchAll(/(?:from|import\(|import) ?'(\.[^']+)\.js'/g)]
-  const files = found.map(([, path = '']) => join(dirname(file), `${path}.ts`))
-  return /'preforkd['/]|\bdist\/|\.tap\/src/.test(text) ? [...files, built] : files
+export interface Reaching extends Tests {
+  /** Milliseconds. */
+  readonly takes: number
 }
 
-/** How many imports lie between a test and each file that it reaches. */
-function distances(test: string, graph: ReadonlyMap<string, string[]>): Map<string, number> {
-  const found = new Map([[test, 0]])
-  for (const [file, distance] of found) {
-    for (const next of graph.get(file) ?? []) {
-      if (!found.has(next)) found.set(next, distance + 1)
-    }
-  }
+interface Ran {
+  readonly title: string
+  readonly until: number
+  readonly takes: number
+  readonly subtests: readonly Ran[]
+}
+
+/** For the file of each break, the tests that reach it. */
+export async function findReaching(chosen: readonly Chosen[]): Promise<Map<string, Reaching[]>> {
+  const found = new Map(chosen.map(({ file }) => [file, [] as Reaching[]]))
+  const write = (textOf: (source: string, each: Chosen, copy: string) => string) =>
+    inEveryCopy(async (copy) => {
+      for (const each of chosen) {
+        writeFileSync(join(copy, each.file), textOf(readFileSync(each.file, 'utf8'), each, copy))
+      }
+      const failure = await failureOfBuild(copy)
+      if (failure !== undefined) throw new Error(`the build ${failure}`)
+    })
+  await write((source, each, copy) => probed(source, each, `${copy}.notes`, each.file))
+  const files = readdirSync('test', { recursive: true, encoding: 'utf8' })
+    .map((file) => `test/${file}`)
+    .filter((file) => file.endsWith('.test.ts') && !others.test(file))
+  await inCopies([...new Set([longest, ...files])], async (file, copy) => {
+    const { ran, notes } = await runProbed(file, copy)
+    for (const [name, times] of notes) found.get(name)?.push(...reachingIn(file, ran, times))
+  })
+  await write((source) => source)
   return found
 }
 
-/** What a path is about, without the words that many have. */
-function words(file: string): Set<string> {
-  const general = ['features', 'kid', 'kids', 'parent', 'process', 'system', 'test', 'ts']
-  return new Set(file.split(/\W+/).filter((word) => !general.includes(word)))
-}
-
-/** Tests that run in one process. */
-export interface Program {
-  readonly tests: readonly string[]
-  /** They run the built package. */
-  readonly needsBuild: boolean
-}
-
-/** Reads all imports once. Then it says for each file which tests to run. */
-export function readReaching(): (file: string) => Program[] {
-  const files = ['src', 'test'].flatMap((folder) =>
-    readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file)),
-  )
-  const graph = new Map(
-    files.filter((file) => file.endsWith('.ts')).map((file) => [file, importsOf(file)]),
-  )
-  const reachedBy = new Map(
-    files
-      .filter((file) => file.endsWith('.test.ts') && !others.test(file))
-      .map((test) => [test, distances(test, graph)]),
-  )
-  return (file) => {
-    const names = words(file)
-    const alike = (test: string) => [...words(test)].filter((word) => names.has(word)).length
-    const distance = (test: string) => reachedBy.get(test)?.get(file) ?? Number.POSITIVE_INFINITY
-    const tests = [...reachedBy.keys()].sort((one, other) => alike(other) - alike(one))
-    const near = tests
-      .filter((test) => distance(test) < Number.POSITIVE_INFINITY && !long.includes(test))
-      .sort((one, other) => distance(one) - distance(other))
-    const named = tests.filter((test) => alike(test) > 0 && reachedBy.get(test)?.has(built))
-    const computing = near.filter((test) => pure.test(test))
-    const alone = new Set([
-      ...near.filter((test) => !pure.test(test)).slice(0, 6),
-      ...named.filter((test) => !long.includes(test)).slice(0, 5),
-      ...named.filter((test) => long.includes(test)).slice(0, 5),
-      ...processTests,
-    ])
-    return [computing.slice(0, 8), computing.slice(8), ...[...alone].map((test) => [test])]
-      .filter((tests) => tests.length > 0)
-      .map((tests) => ({
-        tests,
-        needsBuild: tests.some((test) => reachedBy.get(test)?.has(built)),
-      }))
+/** When each test of a file ran, and when each probe told. */
+async function runProbed(file: string, copy: string) {
+  const path = `${copy}.notes`
+  writeFileSync(path, '')
+  // Kids may run as somebody else.
+  chmodSync(path, 0o666)
+  const tests: Ran[] = []
+  let subtests: Ran[] = []
+  const failure = await failureOfTests(copy, { file, titles: [] }, (line) => {
+    const [, indent, title, time] =
+      /^( {4})?(?:not )?ok \d+ - (.*) # time=([\d.]+)ms/.exec(line) ?? []
+    if (title === undefined) return
+    const ran = { title, until: Date.now(), takes: Number(time), subtests: [] }
+    if (indent !== undefined) subtests.push(ran)
+    else {
+      tests.push({ ...ran, subtests })
+      subtests = []
+    }
+  })
+  if (failure !== undefined) console.log(`${file} fails with probes alone: ${failure}`)
+  const notes = new Map<string, number[]>()
+  for (const [, time, name = ''] of readFileSync(path, 'utf8').matchAll(/^(\d+) (.+)$/gm)) {
+    const times = notes.get(name) ?? []
+    notes.set(name, times)
+    times.push(Number(time))
   }
+  return { ran: tests, notes }
+}
+
+function reachingIn(file: string, ran: readonly Ran[], times: readonly number[]): Reaching[] {
+  const reaches = ({ until, takes }: Ran) =>
+    times.some((time) => time <= until && time >= until - takes - slack)
+  const sum = (some: readonly Ran[]) => some.reduce((all, { takes }) => all + takes, 0)
+  const titlesOf = (some: readonly Ran[]) => some.map(({ title }) => title)
+  const reaching = ran.filter(reaches)
+  if (reaching.length === 0 || sum(ran) < short) return [{ file, titles: [], takes: sum(ran) }]
+  const split = reaching.filter(({ takes, subtests }) => takes > long && subtests.some(reaches))
+  const whole = reaching.filter((each) => !split.includes(each))
+  const parts = split.map(({ title, subtests }) => {
+    const some = subtests.filter(reaches)
+    return { file, titles: [[title], titlesOf(some)], takes: sum(some) }
+  })
+  return whole.length === 0
+    ? parts
+    : [{ file, titles: [titlesOf(whole)], takes: sum(whole) }, ...parts]
 }
