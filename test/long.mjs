@@ -40,6 +40,7 @@ export const long = [
   // Servers of earlier releases, which are built for that.
   'test/release/files.test.ts',
   'test/release/upgrade.test.ts',
+  'test/release/overwritten.test.ts',
   // Kids that hang in every way, each for seconds; `ctl-inspect.test.ts` takes a stack too.
   'test/process/stacks.test.ts',
   'test/process/blocked-kids.test.ts',
@@ -70,6 +71,7 @@ export const long = [
   'test/process/identity.test.ts',
   'test/process/messages.test.ts',
   'test/process/preload.test.ts',
+  'test/cli/kid-numbers.test.ts',
   'test/cli/memory.test.ts',
   'test/cli/migrate.test.ts',
   'test/cli/ctl-inspect.test.ts',
