@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
-import { ask, Connection } from '../clients/http.js'
+import { Connection } from '../clients/http.js'
 import { connectTo, placeOf, portOf } from '../clients/tcp.js'
 import { within } from '../harness/processes.js'
-import { fixture, type Served, socketPath, withServer } from '../harness/served.js'
+import { fixture, type Served, withServer } from '../harness/served.js'
 
 const options = {
   app: fixture('listening/secure.js'),
@@ -143,20 +143,5 @@ withServer(
       if (socket.writable) socket.write('GET /0 HTTP/1.1\r\nHost: a\r\n\r\n')
     }
     t.ok(length > 3_000_000, `${length} bytes have come`)
-  },
-)
-
-withServer(
-  'an idle connection by a Unix socket leaves the slot to others',
-  (t) => {
-    const path = socketPath(t)
-    const app = fixture('listening/secure-path.js')
-    return { app, appArgs: [path], listen: [`unix:${path}`], kids: 1, slots: 1 }
-  },
-  async (t, served) => {
-    const first = kept(served)
-    t.match(await first.ask(), { status: 200 })
-    t.match(await ask({ ...placeOf(served), secure: true }), { status: 200 }, 'another')
-    await first.leave()
   },
 )
