@@ -1,7 +1,7 @@
 /** The lines from the parent to a kid: orders and notices. The parent writes them, the kid parses them. */
 
 import { check, end, number } from './fields.js'
-import { MAX_COUNT, MAX_LINE, MAX_SEQ } from './limits.js'
+import { MAX_COUNT, MAX_SEQ } from './limits.js'
 
 /** An order to accept up to `count` connections; `next`: for the next free slots of a kid that has said so in `idle`. */
 export interface OrderCommand {
@@ -40,7 +40,7 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
     const seq = number(line, isNext ? 5 : 7, MAX_SEQ)
     const listener = seq >= 0 ? number(line, end + 1, MAX_COUNT) : -1
     const count = listener >= 0 ? number(line, end + 1, MAX_COUNT) : -1
-    if (count >= 1 && end === line.length && line.length < MAX_LINE) {
+    if (count >= 1 && end === line.length) {
       return { type: isNext ? 'next' : 'accept', seq, listener, count }
     }
   }
