@@ -129,6 +129,11 @@ withServer(
         [7, 'b'],
       ],
     )
+    t.same(
+      served.log.flatMap(({ msg }) => /^online (\d)$/.exec(msg)?.[1] ?? []).sort(),
+      ['2', '3', '4', '6', '7'],
+      'each primary hears only of its own generation',
+    )
     t.equal(
       served.counters.spawns,
       7,

@@ -76,3 +76,20 @@ withServer(
     session.destroy()
   },
 )
+
+withServer(
+  'a client of HTTP/2 is told to go if the kid keeps as many others as it may',
+  { ...options, maxParked: 1, keepAliveTimeout: '10m' },
+  async (t, served) => {
+    const kept = connect(served.server.url)
+    await ask(kept, '/0')
+    await served.until(() => served.server.status().kids[0]?.parked === 1, 'it to be parked')
+    const next = connect(served.server.url)
+    const goodbye = once(next, 'goaway')
+    // While it is at work, no connection is too many.
+    const stream = next.request({ ':path': '/never' })
+    await within(goodbye, 'the goodbye')
+    t.notOk(stream.closed, 'its request goes on')
+    for (const session of [kept, next]) session.destroy()
+  },
+)

@@ -232,3 +232,12 @@ withServer(
     t.ok(log.length > 1 && log.every(({ name }) => name === 'shop'))
   },
 )
+
+withNewServer(
+  'a kid that has begun to end while it was set up does not say that it is up',
+  { ...handler('ends-in-setup'), kids: 1, mayLog: [/^kid \d+ ended /, /no kid can start/] },
+  async (t, served) => {
+    await t.rejects(within(served.server.start(), 'the start to fail'), /no kid can start/)
+    t.strictSame(served.seen('idle'), [])
+  },
+)

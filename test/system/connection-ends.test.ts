@@ -46,3 +46,10 @@ t.test('what is no connection is a defect of the caller', async (t) => {
   t.equal(binding.getPeerCredentials(-1), negated('EBADF'))
   t.equal(isNear(pipe(t).readFd), false)
 })
+
+t.test('a system that is short of memory does not make a client one that has gone', async (t) => {
+  const { fd } = await connection(t, anyPort)
+  t.capture(binding, 'getPeerName', () => negated('ENOBUFS'))
+  t.throws(() => connectionEnds(fd), /getpeername.*ENOBUFS/)
+  close(fd)
+})

@@ -96,3 +96,15 @@ t.test('what kids say is checked, and has bounds', async (t) => {
   added.take(2, [{ ...calls, series: series(50_000, 1) }])
   t.match(added.text(), 'calls{n="50000"} 1\n')
 })
+
+t.test('a metric is as the youngest kid describes it that has spoken of it', async (t) => {
+  const added = new AddedMetrics()
+  const say = (kid: number, type: string) =>
+    added.take(kid, [{ name: 'jobs', help: '', type, series: { '': [1] } }])
+  say(1, 'counter')
+  say(3, 'counter')
+  say(2, 'gauge')
+  t.match(added.text(), 'jobs counter\njobs 2\n')
+  say(4, 'gauge')
+  t.match(added.text(), 'jobs gauge\njobs 1\n')
+})

@@ -4,13 +4,14 @@ import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import { environmentOf } from '../../../src/parent/kids/spawn/environment.js'
+import type { Identity } from '../../../src/system/processes/identity.js'
 
 /** The environment of the kid with index 2. */
-function environment(options: PreforkerOptions): NodeJS.ProcessEnv {
+function environment(options: PreforkerOptions, identity?: Identity): NodeJS.ProcessEnv {
   const numbers = { number: 7, index: 2, generation: 1 }
   const kid = { listeners: [], numbers, files: [], options: parseOptions(options, 2) }
   const part = { env: () => ({ NODE_APP_INSTANCE: '2' }) }
-  return environmentOf(kid, [part], (fd) => fd, undefined)
+  return environmentOf(kid, [part], (fd) => fd, identity)
 }
 
 test('what the user sets counts last, and an empty text removes a variable', async (t) => {
@@ -21,4 +22,10 @@ test('what the user sets counts last, and an empty text removes a variable', asy
   const env = environment({ app, env: { NODE_APP_INSTANCE: '', PATH: '', PREFIX: '', A: 'b' } })
   for (const name of ['NODE_APP_INSTANCE', 'PATH']) t.notOk(name in env, name)
   t.match(env, { PREFIX: '', A: 'b', PREFORKD_INDEX: '2' })
+})
+
+test('only a kid of another user than its parent has the home of that user', async (t) => {
+  const user = { uid: 7, gid: 7, groups: [], name: 'shop', home: '/srv/shop', shell: '/bin/sh' }
+  const homeIf = (changes: boolean) => environment({ app: './s.js' }, { ...user, changes }).HOME
+  t.strictSame([homeIf(true), homeIf(false)], [user.home, process.env.HOME])
 })

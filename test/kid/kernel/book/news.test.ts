@@ -1,6 +1,7 @@
 /** What a kid tells of its connections: only what has changed since the last word, and slots become free first. */
 
 import t from 'tap'
+import { returnSlot, takeSlot } from '../../../../src/kid/kernel/book/book.js'
 import { Shelf } from './shelf.js'
 
 /** Connections in slots, one of each order from 1 on, by these names. */
@@ -309,4 +310,14 @@ t.test('the parent hears at once of a slot that is kept for its order', async (t
   shelf.end('a')
   t.ok(shelf.urgent > 0)
   t.strictSame(shelf.begun, ['a'], 'the next one waits for its turn')
+})
+
+t.test('a connection with two requests at work is not parked by the end of one', async (t) => {
+  const shelf = withConnections('a')
+  const [{ book }, connection] = [shelf, shelf.of('a')]
+  shelf.feed({ type: 'end', connection, isBrief: false })
+  shelf.report()
+  t.ok(takeSlot(book, connection) && takeSlot(book, connection))
+  if (!returnSlot(book, connection)) shelf.feed({ type: 'end', connection, isBrief: false })
+  t.match(book, { working: 1, further: 0, parked: 0 })
 })

@@ -1,0 +1,22 @@
+/** How the log names what a kid was doing. */
+
+import { test } from 'tap'
+import type { Entry } from '../../../src/features/scoreboard/entry.js'
+import { occupationOf } from '../../../src/features/scoreboard/parent/occupation.js'
+
+test('a few requests are named, or the one that is to blame; the others are counted', async (t) => {
+  for (const [count, guilty, label] of [
+    [0, -1, ''],
+    [3, -1, '/0, /1, /2'],
+    [5, -1, '/0, /1, /2 and 2 more'],
+    [1, 0, '/0, on whose connection an error arose'],
+    [5, 4, '/4, on whose connection an error arose, and 4 more'],
+  ] as const) {
+    const running = Array.from({ length: count }, (_, i) => ({
+      since: i,
+      waited: 0,
+      text: `/${i}`,
+    }))
+    t.equal(occupationOf({ running, guilty: running[guilty] } as Entry).label, label)
+  }
+})

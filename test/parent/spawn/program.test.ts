@@ -1,0 +1,16 @@
+/** What a kid is started from where its parent cannot hold files open for it, as with Yarn's PnP. */
+
+import { test } from 'tap'
+import { parseOptions } from '../../../src/options/parse.js'
+import { programOf } from '../../../src/parent/kids/spawn/program.js'
+
+test('a handler is run by our program, and a program that listens by itself', async (t) => {
+  const numbers = { number: 1, index: 0, generation: 1 }
+  for (const [options, end] of [
+    [{ handler: '/h.js' }, /\/kid\/main\.js$/],
+    [{ app: '/s.js' }, /--import file:\S+\/kid\/app\.js \/s\.js$/],
+  ] as const) {
+    const kid = { options: parseOptions(options), listeners: [], numbers, files: [] }
+    t.match(programOf(kid, [], undefined).args.join(' '), end)
+  }
+})
