@@ -1,10 +1,14 @@
 /** `preforkd ctl stack`, `profile`, `heap` and `record`: what they write, and who else gets into a kid meanwhile. */
 
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'tap'
+import { WebSocketServer } from 'ws'
 import { Control } from '../../src/features/admin/ctl/ctl-client.js'
+import { inspect } from '../../src/features/admin/ctl/ctl-inspect.js'
 import { recordedIn } from '../../src/tools/simulate/sizing/load.js'
 import { bodyOf, Connection } from '../clients/http.js'
 import { pass, patience, until } from '../harness/processes.js'
@@ -119,4 +123,15 @@ test('ctl records what requests cost, also in kids that start meanwhile', async 
   t.ok(count > 0 && count <= sent, `${count} of ${sent}`)
   t.match(run.stderr, /steered: \/kids\/2\/inspector\?for=record/)
   t.strictSame(await written(control, 'stack 2').then(Boolean), true, 'others may look again')
+})
+
+test('ctl leaves the inspector of a kid when it is done, also if that has failed', async (t) => {
+  const inspector = new WebSocketServer({ host: '127.0.0.1', port: 0 })
+  t.teardown(() => inspector.close())
+  await once(inspector, 'listening')
+  const address = `ws://127.0.0.1:${(inspector.address() as AddressInfo).port}/`
+  const control = { borrow: (_, act) => act(address) } as Control
+  await inspect(control, '1', 'heap', async () => void t.equal(inspector.clients.size, 1))
+  await t.rejects(inspect(control, '1', 'heap', () => Promise.reject(new Error('gone'))))
+  await until(() => inspector.clients.size === 0, 'it to leave')
 })

@@ -1,8 +1,10 @@
 /** The command where something is missing around it: descriptors, places to write, whoever is told. */
 
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { fixture, Run, serve } from '../harness/run.js'
+import { commandOf, install, today } from '../release/releases.js'
 import { preforkd } from './on-terminal.js'
 
 const handler = fixture('handlers/logs.js')
@@ -65,4 +67,14 @@ test('a server of systemd in another machine is warned about, and serves', async
   const warnings = run.log.filter(({ msg }) => msg.includes('vsock'))
   t.match(warnings, [{ level: 40, msg: /^nobody is told .* NOTIFY_SOCKET is vsock:2:9999/ }])
   t.equal(warnings.length, 1)
+})
+
+test('native code that does not load is blamed, and not the address', async (t) => {
+  const folder = t.testdir()
+  install(today, folder)
+  writeFileSync(join(folder, 'src/native/build/Release/preforkd.node'), 'not a library')
+  const args = ['--handler', handler, '--listen', '127.0.0.1:0', '--control', 'off']
+  const run = new Run(t, args, { program: commandOf(folder) })
+  t.equal(await run.end(t), 1)
+  t.match(run.stderr, /^preforkd: loading native code .*node-gyp rebuild.*\n$/)
 })
