@@ -51,7 +51,7 @@ void test('rows', { jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1 }, async 
       void t.test(titleOf(row, column), { skip, buffered: true }, async (t) => {
         const own = seedOf(seed, row.number, 0)
         const { wrong, lastWords } = await runRow(row, own, column)
-        t.strictSame(wrong, [], `survived, SEED=${seed}`)
+        t.strictSame(wrong, [], `row ${row.number} is survived, SEED=${seed}`)
         if (wrong.length > 0) t.comment(`seed of the row ${own}\n${lastWords}`)
       })
     }
