@@ -5,7 +5,7 @@ import { pass, signal, until } from '../../harness/processes.js'
 import type { Bed } from '../bed.js'
 import { limitGroup } from '../control-group.js'
 import { load } from '../load.js'
-import { neverServes, sameKids } from '../reasons.js'
+import { neverServes, ownChanges, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 import { limitDescriptors } from '../shortage.js'
@@ -49,6 +49,31 @@ export const systemErrors: readonly Row[] = [
         // Whatever the parent opens to spawn may be what fails. With TLS that is more, and the dead kid leaves some.
         return limitDescriptors(pid, bed.between(0, launch.secure ? 6 : 3))
       }),
+  },
+  {
+    number: 46,
+    group: 'D',
+    part: 'each in turn',
+    fault: 'the parent lacks any one of the descriptors that a reload needs',
+    inject: 'prlimit --nofile on the parent, one more for each reload until one succeeds',
+    needs: ['prlimit'],
+    quick: true,
+    without: ownChanges,
+    async run(bed) {
+      const server = await bed.serve({ kids: 1 })
+      for (let spare = 0, isDone = false; !isDone; spare++) {
+        assert.ok(spare < 50, 'a reload succeeds in the end')
+        const allow = limitDescriptors(server.pid, spare)
+        const failure = await server.ask('reload').then(
+          () => undefined,
+          (error: Error) => error.message,
+        )
+        allow()
+        isDone = failure === undefined
+        if (failure !== undefined) assert.match(failure, /EMFILE/)
+        assert.equal(await server.client().ended, 'ok')
+      }
+    },
   },
   ...(['EBADF', 'EINVAL', 'ENOTSOCK'] as const).map(
     (error): Row => ({
