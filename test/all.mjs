@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { report } from '@tapjs/reporter'
 import t from 'tap'
-import { commandFor, compile } from './compile.mjs'
+import { commandFor, compileAll } from './compile.mjs'
 import { long } from './long.mjs'
 import './modules.mjs'
 
@@ -57,9 +57,9 @@ function dealt(files) {
   return Array.from({ length: count }, (_, at) => files.filter((_, i) => i % count === at))
 }
 
-async function run(files) {
+async function run(files, program) {
   const [first] = files
-  const [command, ...args] = commandFor(await compile(first, files))
+  const [command, ...args] = commandFor(program)
   const name = files.length > together ? `${first} and ${files.length - 1} more` : files.join(' ')
   await t.spawn(command, args, { buffered: true, timeout, stdio: 'pipe' }, name)
 }
@@ -75,5 +75,7 @@ const cores = availableParallelism()
 // They wait for processes and clients more than they compute. CI has the time to disturb them less.
 t.jobs = process.env.CI === undefined ? 2 * cores : cores
 const mixed = dealt(others).sort((one, other) => slowIn(other) - slowIn(one))
-const processes = [computing, older, ...mixed, ...alone.map((file) => [file])]
-await Promise.all(processes.filter((files) => files.length > 0).map(run))
+const groups = [computing, older, ...mixed, ...alone.map((file) => [file])]
+const processes = groups.filter((files) => files.length > 0)
+const programs = await compileAll(Object.fromEntries(processes.map((files) => [files[0], files])))
+await Promise.all(processes.map((files, at) => run(files, programs[at])))

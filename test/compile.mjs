@@ -66,31 +66,49 @@ const tapInOneFile = {
 /** Tests look for what is left in their process, so those of different files must not run at the same time. */
 const inTurns = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
 
-/** Compiles test files into one program, and returns its path. */
-export async function compile(name, files) {
-  const program = join(compiled, `${name}.mjs`)
-  await build({
-    stdin: {
+/** The first module of each program imports its files. */
+const beginnings = (programs) => ({
+  name: 'beginnings',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^program:/ }, ({ path }) => ({
+      path: path.slice(8),
+      namespace: 'program',
+    }))
+    onLoad({ filter: /^/, namespace: 'program' }, ({ path }) => ({
       // Tests have all options, as users do.
-      contents: ['src/features/in-parent.ts', ...files]
+      contents: ['src/features/in-parent.ts', ...programs[path]]
         .map((file) => `import ${JSON.stringify(`./${file}`)}`)
         .concat(inTurns)
         .join('\n'),
       resolveDir: root,
-    },
-    outfile: program,
+    }))
+  },
+})
+
+/** Compiles test files into one program, and returns its path. */
+export async function compile(name, files) {
+  return (await compileAll({ [name]: files }))[0]
+}
+
+/** The same for several programs, by their names. Each source is read once for all: that saves `npm test` ten seconds. */
+export async function compileAll(programs) {
+  const names = Object.keys(programs)
+  await build({
+    entryPoints: names.map((name) => ({ in: `program:${name}`, out: name })),
+    outdir: compiled,
+    outExtension: { '.js': '.mjs' },
     bundle: true,
     packages: 'external',
     format: 'esm',
     platform: 'node',
     target: 'node20',
     define: { 'import.meta.url': 'sourceAddress' },
-    plugins: [built, tapInOneFile, sourceAddresses],
+    plugins: [beginnings(programs), built, tapInOneFile, sourceAddresses],
     sourcemap: true,
     sourcesContent: false,
     logLevel: 'warning',
   })
-  return program
+  return names.map((name) => join(compiled, `${name}.mjs`))
 }
 
 /**
