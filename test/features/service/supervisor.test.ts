@@ -51,9 +51,11 @@ test('systemd follows an upgrade only if it is told', async (t) => {
 })
 
 test('a process is seen with its parent and its words', async (t) => {
-  const kid = spawn('sleep', ['1000'])
-  await once(kid, 'spawn')
-  t.same(lookAt(kid.pid as number), { parent: process.pid, words: ['sleep', '1000'] })
+  const kid = spawn('cat', ['-u'])
+  // At `spawn` the kernel may not have given it its words yet.
+  kid.stdin.write('up')
+  await once(kid.stdout, 'data')
+  t.same(lookAt(kid.pid as number), { parent: process.pid, words: ['cat', '-u'] })
   kid.kill()
   await once(kid, 'exit')
   t.equal(lookAt(kid.pid as number), undefined)
