@@ -1,11 +1,13 @@
 /** Lets users visit for some time, and prints how it went. */
 
 import { pools } from './pools.js'
-import { run } from './run.js'
+import { run, type Verdict } from './run.js'
 
 /** Whether nothing was wrong. */
 export async function tell(seconds: number, seed: number, only = pools): Promise<boolean> {
-  const verdicts = await run(seconds, seed, only)
+  const verdicts: Verdict[] = []
+  // In turns: pools that run together take the cores from each other, and that excuses waits of half a second.
+  for (const pool of only) verdicts.push(...(await run(seconds / only.length, seed, [pool])))
   for (const { pool, wrong, sums, idle, took, overtaken, reloads, deaths } of verdicts) {
     const { sent, answered, left, explained } = sums
     console.log(`${wrong.length === 0 ? 'ok     ' : 'FAILED '} users of ${pool}, SEED=${seed}`)
