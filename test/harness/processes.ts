@@ -71,6 +71,17 @@ export function withEnvironment(mark: string): number[] {
   return allPids().filter((pid) => hasInEnvironment(pid, mark))
 }
 
+/** Kills processes that the test has caused, without waiting for their end. */
+export function killAll(pids: readonly number[]): void {
+  for (const pid of pids) {
+    try {
+      process.kill(pid, 'SIGKILL')
+    } catch {
+      // It has ended with its parent just now.
+    }
+  }
+}
+
 function hasInEnvironment(pid: number, mark: string): boolean {
   try {
     return readFileSync(`/proc/${pid}/environ`, 'latin1').includes(mark) && isAlive(pid)

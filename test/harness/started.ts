@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import type { Place } from '../clients/tcp.js'
 import { placeOf } from '../clients/tcp.js'
 import { accepts } from './places.js'
-import { offspring, until, withEnvironment, within } from './processes.js'
+import { killAll, offspring, until, withEnvironment, within } from './processes.js'
 
 /** The built command. */
 export const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
@@ -167,13 +167,7 @@ export class Started {
 
   /** Kills that, whatever has become of the test. */
   killAll(): void {
-    for (const pid of this.left()) {
-      try {
-        process.kill(pid, 'SIGKILL')
-      } catch {
-        // It has ended with its parent just now.
-      }
-    }
+    killAll(this.left())
   }
 
   /** The last that it has printed. */

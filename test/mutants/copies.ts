@@ -1,12 +1,15 @@
 /** Runs tests in copies of the project, each in a folder beside this one, which stays whole. */
 
 import { spawn } from 'node:child_process'
+import { readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
-import { withEnvironment } from '../harness/processes.js'
+import { killAll, withEnvironment } from '../harness/processes.js'
 
-/** Tests wait more than they compute. main.mjs makes as many. */
-const copies = ['1', '2', '3', '4'].map((name) => resolve('..', name))
+/** main.mjs has made them, with numbers for names. */
+const copies = readdirSync('..')
+  .filter((name) => /^\d+$/.test(name))
+  .map((name) => resolve('..', name))
 
 /** A test that says nothing for so many milliseconds hangs. */
 const silence = 90_000
@@ -46,15 +49,7 @@ function failureOf(
   const mark = `:/nowhere/${process.pid}/${++runs}/`
   const env = { ...process.env, ...more, PATH: process.env.PATH + mark, TAP_TIMEOUT: '1200' }
   const child = spawn(command, args, { cwd: copy, env, stdio: ['ignore', 'pipe', 'ignore'] })
-  const endAll = () => {
-    for (const pid of withEnvironment(mark)) {
-      try {
-        process.kill(pid, 'SIGKILL')
-      } catch {
-        // It has ended with its parent.
-      }
-    }
-  }
+  const endAll = () => killAll(withEnvironment(mark))
   let failure: string | undefined
   const hangs = setTimeout(() => {
     failure ??= 'hangs'

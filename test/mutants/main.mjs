@@ -13,7 +13,7 @@ inCopy('mutants', (folder, copy) => {
   }
   // Kids may run as somebody else.
   chmodSync(folder, 0o755)
-  // These are broken, and one stays whole.
+  // These are broken, and one stays whole. They are more than the cores, because tests wait more than they compute.
   for (const name of ['1', '2', '3', '4']) {
     cpSync(copy, join(folder, name), { recursive: true, verbatimSymlinks: true })
   }
