@@ -1,11 +1,13 @@
 /** Clients that connect again and again, for rows in which something happens under load. */
 
 import assert from 'node:assert/strict'
-import { pass } from '../harness/processes.js'
+import { pass, until } from '../harness/processes.js'
 import type { AskedEnd } from './asked.js'
 import type { Server } from './server.js'
 
 export interface Load {
+  /** Settles once so many more were served. */
+  serves(more: number): Promise<void>
   /** Ends it once nobody is waiting any more; tells how many ended how. */
   stop(): Promise<Record<AskedEnd, number>>
   /** The same, and asserts that none has failed and that more than so many were served; tells how many. */
@@ -32,6 +34,10 @@ export function load(server: Server, count: number, what = '', thinks = 0): Load
       if (thinks > 0) await pass(Math.random() * thinks)
     }
   })
+  const serves = (more: number) => {
+    const wanted = ends.ok + more
+    return until(() => ends.ok >= wanted, `${more} clients to be served`)
+  }
   const stop = async () => {
     over = true
     await Promise.all(loops)
@@ -42,5 +48,5 @@ export function load(server: Server, count: number, what = '', thinks = 0): Load
     assert.ok(ok > moreThan && !Object.values(others).some(Boolean), JSON.stringify(ends))
     return ok
   }
-  return { stop, servedAll }
+  return { serves, stop, servedAll }
 }

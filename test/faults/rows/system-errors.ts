@@ -156,21 +156,22 @@ export const systemErrors: readonly Row[] = [
     group: 'D',
     part: 'signals',
     fault: 'the poller of the parent is interrupted again and again',
-    inject: 'SIGUSR1 and SIGCHLD to the parent, a thousand a second for 2 s',
+    inject:
+      'SIGUSR1 and SIGCHLD to the parent, a thousand a second, for 2 s and 100 clients at least',
     async run(bed) {
       const server = await bed.command(['--kids', '2'])
       const clients = load(server, 4)
       const begun = performance.now()
       let sent = 0
-      while (performance.now() < begun + 2_000) {
+      const storm = setInterval(() => {
         // As many as are due by now, however late we are.
         for (; sent < performance.now() - begun; sent++) {
           server.signal('SIGUSR1')
           server.signal('SIGCHLD')
         }
-        await pass(1)
-      }
-      assert.ok((await clients.stop()).ok >= 100, 'a hundred at least were served')
+      }, 1)
+      await Promise.all([pass(2_000), clients.serves(100)]).finally(() => clearInterval(storm))
+      await clients.servedAll(0)
     },
   },
   {

@@ -92,7 +92,7 @@ export const time: readonly Row[] = [
       const traffic = load(server, 4)
       for (const jump of ['-1h', '+1d', '+0']) {
         writeFileSync(file, `${jump}\n`)
-        await pass(400)
+        await Promise.all([pass(400), traffic.serves(10)])
       }
       await traffic.servedAll(20)
       assert.deepEqual(server.lines(/^killed/), [])
