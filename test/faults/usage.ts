@@ -1,6 +1,9 @@
-/** What a process uses, as the kernel has it. */
+/** What a process uses, as the kernel has it or as it says itself. */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { until } from '../harness/processes.js'
 
 /** Milliseconds of processor time of all its threads so far. */
 export function cpuOf(pid: number): number {
@@ -13,6 +16,24 @@ export function cpuOf(pid: number): number {
 /** Resident memory, in KiB. */
 export function memoryOf(pid: number): number {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1])
+}
+
+/** Flags of Node.js for kids that `weightOf` can ask. */
+export const weighable = [
+  '--expose-gc',
+  `--require=${fileURLToPath(new URL('./weighs.cjs', import.meta.url))}`,
+]
+
+/**
+ * The bytes that a kid's objects and buffers take, without garbage; `folder` is its FAULTS_WEIGHTS. Resident memory does not tell
+ * that: with TLS it swings between 70 and 100 MB.
+ */
+export async function weightOf(kid: number, folder: string): Promise<number> {
+  const file = join(folder, `${kid}`)
+  rmSync(file, { force: true })
+  process.kill(kid, 'SIGURG')
+  await until(() => existsSync(file), `the weight of kid ${kid}`)
+  return Number(readFileSync(file, 'latin1'))
 }
 
 /** For how many milliseconds its main thread has run, and how often it has gone to sleep by itself. */

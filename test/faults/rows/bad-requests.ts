@@ -12,14 +12,20 @@ import { ownTimeouts, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 import { spoil } from '../spoil.js'
-import { memoryOf } from '../usage.js'
+import { weighable, weightOf } from '../usage.js'
 
 /** How many spoilt requests a run tries. */
 const spoilt = 5_000
+/** Bytes that each may leave in a kid, on average: compiled code still grows. */
+const mayStay = 500
 
 /** A server of two kids, whose clients do not speak our own words. */
 async function serve(bed: Bed, options: PreforkerOptions): Promise<Server> {
-  return bed.serve({ kids: 2, slots: 4, logLevel: 'info', ...options }, { outOfService: true })
+  const usual = { kids: 2, slots: 4, logLevel: 'info', nodeArgs: weighable } as const
+  return bed.serve(
+    { ...usual, ...options },
+    { outOfService: true, env: { FAULTS_WEIGHTS: bed.directory } },
+  )
 }
 
 interface Spoiling {
@@ -33,20 +39,25 @@ interface Spoiling {
 async function manySpoilt(bed: Bed, server: Server, spoiling: Spoiling): Promise<void> {
   const { kids } = server
   const telling = Buffer.from(spoiling.telling, 'latin1')
-  const weigh = () => kids.reduce((sum, pid) => sum + memoryOf(pid), 0)
-  let warm = 0
-  await inTurns(spoilt, 16, async (i) => {
-    // What the first ones cost once is not what each costs.
-    if (i === spoilt / 2) warm = weigh()
+  const send = async () => {
     const good = spoiling.good[Math.floor(bed.random() * spoiling.good.length)] as Buffer
     const bytes = spoil(good, telling, bed.random)
     const { text, result } = await exchange(server.address(), bytes)
     const shown = JSON.stringify(bytes.toString('latin1').slice(0, 500))
     assert.notEqual(result, 'timeout', `nothing came of ${shown}`)
     if (text !== '') assert.match(text, spoiling.answer, `the answer to ${shown}`)
-  })
-  await server.hasKept(kids)
-  assert.ok(weigh() < warm * 1.25, `kids have grown from ${warm} to ${weigh()} KiB`)
+  }
+  const half = spoilt / 2
+  const weightAfterHalf = async () => {
+    await inTurns(half, 16, send)
+    await server.hasKept(kids)
+    const weights = await Promise.all(kids.map((kid) => weightOf(kid, bed.directory)))
+    return weights.reduce((sum, weight) => sum + weight)
+  }
+  // What the first ones cost once is not what each costs.
+  const warm = await weightAfterHalf()
+  const stays = Math.round(((await weightAfterHalf()) - warm) / half)
+  assert.ok(stays <= mayStay, `each has left ${stays} bytes in a kid`)
 }
 
 const scgi = { handler: fixture('handlers/speaks-scgi.js'), protocol: 'scgi' } as const
