@@ -1,4 +1,4 @@
-/** Users visit small pools for some time, while kids are replaced and killed; tells what was wrong, and how it went. */
+/** Users visit a small pool for some time, while kids are replaced and killed; tells what was wrong, and how it went. */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
@@ -9,7 +9,7 @@ import { descriptorsOf, pass, until, within } from '../harness/processes.js'
 import { Cores } from './cores.js'
 import { History } from './history.js'
 import { explain, sums } from './losses.js'
-import { type Pool, pools } from './pools.js'
+import type { Pool } from './pools.js'
 import { Server } from './server.js'
 import { storyOf } from './story.js'
 import { Users } from './users.js'
@@ -22,7 +22,6 @@ const patience = 60_000
 const mostStories = 5
 
 export interface Verdict {
-  readonly pool: string
   /** A text each. */
   readonly wrong: readonly string[]
   readonly sums: Sums
@@ -36,20 +35,19 @@ export interface Verdict {
   readonly deaths: number
 }
 
-/** The same seed makes the same users, and the same trouble. */
-export async function run(seconds: number, seed: number, only = pools): Promise<Verdict[]> {
+/**
+ * The same seed makes the same users, and the same trouble. Visit one pool at a time: pools that run together take the cores from
+ * each other, and that excuses waits of half a second.
+ */
+export async function run(pool: Pool, seconds: number, seed: number): Promise<Verdict> {
   const before = descriptorsOf().length
   // In memory: a kid whose note waits for the disk blocks, and no note says so.
   const folder = mkdtempSync('/dev/shm/preforkd-user-')
   const cores = new Cores()
   try {
-    const random = randomFrom(seed)
-    const judges = await Promise.all(
-      only.map((pool) => visit(pool, folder, cores, seconds, random)),
-    )
+    const verdict = await visit(pool, folder, cores, seconds, randomFrom(seed))
     await until(() => descriptorsOf().length <= before, 'descriptors of clients to be closed')
-    // To judge ten minutes takes seconds, in which users of other pools would hear nothing.
-    return judges.map((judge) => judge())
+    return verdict
   } finally {
     cores.stop()
     rmSync(folder, { recursive: true, force: true })
@@ -62,7 +60,7 @@ async function visit(
   cores: Cores,
   seconds: number,
   random: () => number,
-): Promise<() => Verdict> {
+): Promise<Verdict> {
   const ledger = new Ledger<Visit>()
   const server = new Server(pool, folder)
   try {
@@ -77,27 +75,23 @@ async function visit(
     await within(users.end(), 'the last answers', patience)
     const { counters, wrong: unrest } = await server.rest()
     const wrong = [...unrest, ...(await server.stop())]
-    const until = now()
-    return () => {
-      const history = new History(pool, server, ledger, until)
-      explain(history, ledger)
-      const waits = new Waits(history, cores)
-      const idle = waits.late(0).sort((a, b) => b.idle - a.idle)
-      const bad = [...ledger.unexplained, ...waits.late().map(({ visited }) => visited)]
-      return {
-        pool: pool.name,
-        wrong: [
-          ...wrong,
-          ...sums(history, counters, users.connections),
-          ...bad.slice(0, mostStories).map((visited) => storyOf(visited, history, idle, begun)),
-        ],
-        sums: ledger.sums,
-        idle: idle.slice(0, 10).map(({ idle }) => Math.round(idle)),
-        took: [0.5, 0.99, 1].map((part) => Math.round(percentile(ledger.waits, part))),
-        overtaken: Math.max(...history.visits.map((visited) => history.overtakersOf(visited))),
-        reloads: server.reloads.length,
-        deaths: history.deaths.size,
-      }
+    const history = new History(pool, server, ledger, now())
+    explain(history, ledger)
+    const waits = new Waits(history, cores)
+    const idle = waits.late(0).sort((a, b) => b.idle - a.idle)
+    const bad = [...ledger.unexplained, ...waits.late().map(({ visited }) => visited)]
+    return {
+      wrong: [
+        ...wrong,
+        ...sums(history, counters, users.connections),
+        ...bad.slice(0, mostStories).map((visited) => storyOf(visited, history, idle, begun)),
+      ],
+      sums: ledger.sums,
+      idle: idle.slice(0, 10).map(({ idle }) => Math.round(idle)),
+      took: [0.5, 0.99, 1].map((part) => Math.round(percentile(ledger.waits, part))),
+      overtaken: Math.max(...history.visits.map((visited) => history.overtakersOf(visited))),
+      reloads: server.reloads.length,
+      deaths: history.deaths.size,
     }
   } finally {
     server.end()

@@ -1,16 +1,17 @@
 /** Lets users visit for some time, and prints how it went. */
 
 import { pools } from './pools.js'
-import { run, type Verdict } from './run.js'
+import { run } from './run.js'
 
 /** Whether nothing was wrong. */
 export async function tell(seconds: number, seed: number, only = pools): Promise<boolean> {
-  const verdicts: Verdict[] = []
-  // In turns: pools that run together take the cores from each other, and that excuses waits of half a second.
-  for (const pool of only) verdicts.push(...(await run(seconds / only.length, seed, [pool])))
-  for (const { pool, wrong, sums, idle, took, overtaken, reloads, deaths } of verdicts) {
+  let isWell = true
+  for (const pool of only) {
+    const verdict = await run(pool, seconds / only.length, seed)
+    const { wrong, sums, idle, took, overtaken, reloads, deaths } = verdict
+    isWell &&= wrong.length === 0
     const { sent, answered, left, explained } = sums
-    console.log(`${wrong.length === 0 ? 'ok     ' : 'FAILED '} users of ${pool}, SEED=${seed}`)
+    console.log(`${wrong.length === 0 ? 'ok     ' : 'FAILED '} users of ${pool.name}, SEED=${seed}`)
     console.log(`        ${sent} sent, ${answered} answered, ${left} left by the client`)
     for (const [reason, count] of Object.entries(explained)) {
       console.log(`        ${count} lost: ${reason}`)
@@ -21,5 +22,5 @@ export async function tell(seconds: number, seed: number, only = pools): Promise
     )
     for (const text of wrong) console.log(text)
   }
-  return verdicts.every(({ wrong }) => wrong.length === 0)
+  return isWell
 }

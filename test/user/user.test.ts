@@ -2,15 +2,18 @@
 
 import { test } from 'tap'
 import { seedOfRun } from '../faults/run-row.js'
+import { pools } from './pools.js'
 import { run } from './run.js'
 
+/** For all pools together. */
 const seconds = 20
 
-test('nobody is lost, and nobody waits without a reason', async (t) => {
-  const seed = seedOfRun()
-  for (const { pool, wrong, sums, reloads, deaths } of await run(seconds, seed)) {
-    t.strictSame(wrong, [], `${pool}, SEED=${seed}`)
+for (const pool of pools) {
+  test(`${pool.name}: nobody is lost, and nobody waits without a reason`, async (t) => {
+    const seed = seedOfRun()
+    const { wrong, sums, reloads, deaths } = await run(pool, seconds / pools.length, seed)
+    t.strictSame(wrong, [], `SEED=${seed}`)
     t.equal(sums.open, 0, 'every request has an end')
-    t.ok(sums.answered > 0 && reloads + deaths > 0, `${pool} was served, and troubled`)
-  }
-})
+    t.ok(sums.answered > 0 && reloads + deaths > 0, 'it was served, and troubled')
+  })
+}
