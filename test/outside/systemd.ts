@@ -108,8 +108,11 @@ const stories: readonly Story[] = [
       for (let client = 0; client < 20; client++) clients.ask('/fast')
       await until(() => clients.ledger.sums.answered > 0, 'the first answer')
       const took = Math.round(performance.now() - begun)
-      const after = await machine.do('systemctl', 'is-active', service)
-      return { seen: `${before}, then ${after}; first answer after ${took} ms` }
+      // The first kid answers before the last one is up.
+      const isActive = async () =>
+        (await machine.try('systemctl', 'is-active', service)) === 'active'
+      await until(isActive, 'the service to be active')
+      return { seen: `${before}, then active; first answer after ${took} ms` }
     },
   },
   {
