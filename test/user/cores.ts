@@ -56,23 +56,29 @@ export class Cores {
   }
 
   stop(): void {
-    this.#look()
     clearTimeout(this.#timer)
     clearInterval(this.#ownTimer)
   }
 
   /** For how long between two times the processes were held up, all together. */
   lacked(from: number, to: number, pids: readonly number[]): number {
+    this.#knowUntil(to)
     const own = pids.reduce((sum, pid) => sum + between(this.#waitsOf(pid), from, to), 0)
     return Math.max(own, between(this.#machine, from, to)) + between(this.#host, from, to)
   }
 
   /** What a process did between two times, in words: was it late itself, or was the machine? */
   didOf(pid: number, from: number, to: number): string {
+    this.#knowUntil(to)
     const [ran, waited] = [this.#processes.get(pid)?.ran, this.#waitsOf(pid)].map((course) =>
       between(course, from, to).toFixed(0),
     )
     return `process ${pid} ran for ${ran} ms and had no core for ${waited} ms`
+  }
+
+  /** On a busy machine the last look may be seconds ago. */
+  #knowUntil(time: number): void {
+    if (this.#lastLook < time) this.#look()
   }
 
   #waitsOf(pid: number): Course | undefined {
