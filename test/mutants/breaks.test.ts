@@ -51,13 +51,14 @@ for (const [why, source, kind] of equivalent) {
   })
 }
 
-const probes: readonly [kind: string, body: string, differsAt: number][] = [
+const probes: readonly [kind: string, body: string, ...differsAt: number[]][] = [
   ['leave out a branch', 'if (n === 1) return 7', 1],
+  ['leave out a branch', 'const all = []; if (all.push(n) > 1) return; return all.length', 0, 1, 2],
   ['move a limit by one', 'return n < 2', 2],
   ['leave out a part of a condition', 'return n > 0 && n < 2', 2],
 ]
 
-for (const [kind, body, differsAt] of probes) {
+for (const [kind, body, ...differsAt] of probes) {
   t.test(`the probe of "${kind}" changes nothing, and tells only where that would`, async (t) => {
     const source = `export default (n) => { ${body} }`
     const one = breaksOf(source).find((each) => each.kind === kind)
@@ -68,7 +69,7 @@ for (const [kind, body, differsAt] of probes) {
       writeFileSync(notes, '')
       const withProbe = await load(probed(source, one as Break, notes, `${n}`))
       t.equal(withProbe(n), (await load(source))(n))
-      t.equal(readFileSync(notes, 'utf8') !== '', n === differsAt, `at ${n}`)
+      t.equal(readFileSync(notes, 'utf8') !== '', differsAt.includes(n), `at ${n}`)
     }
   })
 }

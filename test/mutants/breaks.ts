@@ -63,7 +63,9 @@ function changesOf(node: ts.Node): Change[] {
     if (sparesWork(node)) return []
     const isAlone = elseStatement === undefined
     const rest = isAlone ? ';' : `if (${expression.getText()}) ${thenStatement.getText()}`
-    return [negated(expression), ['leave out a branch', node, rest, when(expression, isAlone)]]
+    // A call in the condition goes with the statement, which may show whatever it returns.
+    const tellsIf = isAlone && expression.getText().includes('(') ? undefined : isAlone
+    return [negated(expression), ['leave out a branch', node, rest, when(expression, tellsIf)]]
   }
   if (ts.isConditionalExpression(node)) {
     const { condition, whenTrue, whenFalse } = node
