@@ -1,6 +1,7 @@
 /** Programs that fork: their first kid stands apart, and the pool has as many others as before; run with the others. */
 
 import t from 'tap'
+import { primaryOf } from '../../src/core/kids/primary.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { testRules } from './rules.js'
 import { ofType, Scene } from './scene.js'
@@ -31,6 +32,14 @@ t.test('nobody else may say that it is the primary', async (t) => {
   t.match(ofType(scene.says(1, 'primary'), 'kill'), [{ reason: 'protocol' }])
   const plain = Scene.ready()
   t.match(ofType(plain.says(1, 'primary'), 'kill'), [{ reason: 'protocol' }])
+})
+
+t.test('a primary that was killed is none, even before it is dead', async (t) => {
+  const scene = forked(2)
+  t.equal(primaryOf(scene.state)?.number, 1)
+  scene.says(1, 'nonsense')
+  t.equal(scene.kid(1).stage, 'killed')
+  t.equal(primaryOf(scene.state), undefined)
 })
 
 testRules({

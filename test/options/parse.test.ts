@@ -125,6 +125,8 @@ t.test('given values are taken over', async (t) => {
     [{ inspectKids: 'dev.local:9300' }, { inspectKids: { host: 'dev.local', port: 9_300 } }],
     [{ inspectKids: '[::1]:9300' }, { inspectKids: { host: '[::1]', port: 9_300 } }],
     [{ inspectKids: 65_532, kids: 4 }, { inspectKids: { host: '127.0.0.1', port: 65_532 } }],
+    [{ logFile: '/dev/stderr' }, { logFile: undefined }],
+    [{ logFile: '/dev/stdout' }, { logFile: '-' }],
     [{ umask: '027' }, { umask: 0o027 }],
     [{ umask: '0007' }, { umask: 0o007 }],
     [

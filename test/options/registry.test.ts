@@ -117,3 +117,13 @@ t.test('what a reload cannot change is found, with both values', async (t) => {
     { name: 'name', from: '"none"', to: '"n"' },
   ])
 })
+
+t.test('a path is written in quotes, and a word that stands for none is not', async (t) => {
+  for (const name of optionNames) {
+    const { kind, makes } = rowOf(name)
+    if (makes !== 'file') continue
+    const written = (given: string) => kind.write(kind.read(given, name) as NonNullable<unknown>)
+    t.equal(written('/a b'), '"/a b"', name)
+    if (kind.words?.includes('-')) t.equal(written('-'), '-', name)
+  }
+})

@@ -156,3 +156,19 @@ withServer(
     t.match(line, /^- - - \[.*\] "GET \/die\/SIGSEGV HTTP" 502 0 "-" "-" \d+\.\d{3} 1 0$/)
   },
 )
+
+withServer(
+  'in JSON, that line names no wait if none is known',
+  (t) =>
+    logFile(t, {
+      ...httpApp('does-as-told'),
+      accessLogFormat: 'json',
+      logs: [/^kid 1 ended by SIGSEGV/, /^kid 1 died/],
+    }),
+  async (t, served) => {
+    await ask(served, '/die/SIGSEGV?now')
+    const [line = ''] = await linesOf(pathOf(served), 1)
+    t.match(JSON.parse(line), { method: 'GET', url: '/die/SIGSEGV', status: 502, kid: 1 })
+    t.notMatch(line, /"waited"/)
+  },
+)

@@ -66,6 +66,16 @@ withServer(
   },
 )
 
+withServer(
+  'a handler sees the path of the kid as its program, and no flag that is only for its start',
+  { ...handler('tells-what-it-has'), startKids: 1 },
+  async (t, served) => {
+    const { argv, execArgv } = JSON.parse((await served.ask()).text)
+    t.match(argv.slice(1).join(' '), /^\/(?!proc\/)\S.*\/kid\/main\.js$/)
+    t.notOk(execArgv.includes('--preserve-symlinks-main'))
+  },
+)
+
 for (const [title, redirections, user] of [
   ['a kid has exactly its descriptors, whatever the parent was started with', '', []],
   ['and when the parent was started without 0, 1 and 2', '0<&- 1>&- 2>&-', []],

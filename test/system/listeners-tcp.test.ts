@@ -10,6 +10,7 @@ import { backlogOf } from '../../src/system/sockets/backlog.js'
 import {
   closeListener,
   type Listener,
+  refuseNew,
   retireListener,
   waiting,
 } from '../../src/system/sockets/listeners.js'
@@ -81,6 +82,13 @@ t.test('a retired listener is closed for those who share it too', async (t) => {
   await t.rejects(client(listener.address), { code: 'ECONNREFUSED' })
   await listening(t, listener.address)
   close(ofKid)
+})
+
+t.test('a listener that was handed in goes on taking clients for its owner', async (t) => {
+  const listener = await listening(t)
+  t.equal(refuseNew({ ...listener, inherited: true }), false)
+  await queued(t, listener)
+  t.equal(refuseNew(listener), process.platform === 'linux', 'one of our own does not')
 })
 
 t.test('a host name is looked up', async (t) => {

@@ -28,6 +28,15 @@ test('what no kid of ours writes is escaped and cut', async (t) => {
   }
 })
 
+test('each byte that a terminal may obey is escaped, also if it comes alone', async (t) => {
+  const passed: number[] = []
+  for (let byte = 0; byte < 256; byte++) {
+    const line = Buffer.of(byte, 0x0a)
+    readLines((text) => text === line.toString('latin1') && passed.push(byte)).bytes(line)
+  }
+  t.strictSame(passed, [0x0a, ...Array.from({ length: 95 }, (_, at) => 0x20 + at)])
+})
+
 /** The end of a kid, and the lines that it says it has lost. */
 function ofKid(t: Test) {
   const { readFd, writeFd } = pipe(t)

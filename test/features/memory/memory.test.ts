@@ -1,8 +1,11 @@
 /** What the parent finds out about the memory of kids, and whose pool that limits; run with the other tests. */
 
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import t from 'tap'
 import { newKid } from '../../../src/core/kids/kid-record.js'
 import { newState } from '../../../src/core/scoreboard.js'
+import { bytesOfKid } from '../../../src/features/memory/kid-memory.js'
 import { heedsMemory, memoryForKids, memoryOf } from '../../../src/features/memory/memory.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import { settingsOf } from '../../../src/parent/loop/settings.js'
@@ -43,4 +46,19 @@ t.test('memory limits a pool only if nobody has said how many kids it has', { sk
     memoryForKids({ state, options: parseOptions({ handler: 'h.js', kids: 1 }), pidOf }),
     undefined,
   )
+})
+
+t.test('shared memory is left out only if asked, and only above the limit', { skip }, async (t) => {
+  // It shares the pages of Node.js with this process, and ends with its input.
+  const kid = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'])
+  t.teardown(() => {
+    kid.stdin.end()
+    return once(kid, 'exit')
+  })
+  await once(kid.stdout, 'data')
+  const bytes = (ownOnly: boolean, limit: number) => bytesOfKid(kid.pid ?? 0, ownOnly, limit) ?? 0
+  const own = bytes(true, 1)
+  t.ok(own > 1e6, `${own} bytes are its own`)
+  t.ok(bytes(false, 1) > own + 10e6)
+  t.ok(bytes(true, 1e12) > own + 10e6)
 })

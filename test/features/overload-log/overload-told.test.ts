@@ -48,6 +48,12 @@ t.test('if nobody has looked for long, one ends before the next begins', async (
   t.match(spellAfter(undefined, seen, 99_000), { since: 90_000, isTold: true })
 })
 
+t.test('a spell does not get shorter if the core has last seen it before we did', async (t) => {
+  const before = { since: 0, last: 5_000, isTold: true }
+  const seen = { reported: { since: 0, last: 4_200 }, sheds: false }
+  t.strictSame(spellAfter(before, seen, 6_000), before)
+})
+
 t.test('the end says how many waited, how long, and what kids did', async (t) => {
   const waits = Array(classes.length + 1).fill(0)
   waits[classes.indexOf(10)] = 500

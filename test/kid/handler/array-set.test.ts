@@ -80,3 +80,20 @@ t.test('those that have left do not get old', async (t) => {
   const grown = growth(new ArraySet())
   t.ok(grown < 2e6, `${grown} bytes`)
 })
+
+t.test('a million that have come and gone leave no places behind', async (t) => {
+  const crowd = new ArraySet<object>()
+  const stays = {}
+  crowd.add(stays)
+  collect()
+  const before = process.memoryUsage().heapUsed
+  for (let i = 0; i < 1e6; i++) {
+    const member = {}
+    crowd.add(member)
+    crowd.delete(member)
+  }
+  collect()
+  const grown = process.memoryUsage().heapUsed - before
+  t.ok(grown < 2e6, `${grown} bytes`)
+  t.equal(crowd.first, stays)
+})

@@ -3,6 +3,7 @@
 import { PassThrough } from 'node:stream'
 import t from 'tap'
 import { Channel } from '../../../../src/features/messages/ipc/channel.js'
+import { ownTurn } from '../../../../src/features/messages/ipc/delivery.js'
 import { encodeFrame } from '../../../../src/features/messages/ipc/frames.js'
 
 /** A channel, and the bare streams of its other side. */
@@ -158,6 +159,16 @@ t.test('messages leave other work its turn, and each channel its own', async (t)
   clearInterval(turn)
   t.strictSame(counts, { one: 300, other: 300 })
   t.ok(turns > 20, `${turns} turns of a timer in between`)
+})
+
+t.test('a message that has just come does not pass those that wait for their turn', async (t) => {
+  const { channel, out } = raw()
+  const order: string[] = []
+  const heard = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
+  const waiting = [1, 2, 3].map(() => ownTurn().then(() => order.push('waited')))
+  out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
+  await Promise.all([heard, ...waiting, channel.closed])
+  t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
 })
 
 t.test('a destroy does not send what waits, as a close does', async (t) => {

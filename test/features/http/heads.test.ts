@@ -1,0 +1,31 @@
+/** An offer of another protocol that is taken out of a request which Node.js has read. Only Node.js 26 and later need that. */
+
+import { once } from 'node:events'
+import { createServer, get, type IncomingMessage } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import t from 'tap'
+import { removeOffer } from '../../../src/features/http/heads.js'
+
+for (const [connection, left] of [
+  ['Upgrade, HTTP2-Settings', undefined],
+  ['upgrade, close, HTTP2-Settings', 'close'],
+] as const) {
+  t.test(
+    `of "${connection}", ${left ?? 'nothing'} is left in each form of the headers`,
+    async (t) => {
+      const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
+      t.teardown(() => server.close())
+      await once(server, 'listening')
+      const { port } = server.address() as AddressInfo
+      const headers = { Host: 'a', Upgrade: 'h2c', 'HTTP2-Settings': 'AA', Connection: connection }
+      const asked = once(server, 'request')
+      await once(get({ host: '127.0.0.1', port, headers, agent: false }), 'response')
+      server.closeAllConnections()
+      const [request] = (await asked) as [IncomingMessage]
+      removeOffer(request)
+      t.same(request.headers, { host: 'a', ...(left && { connection: left }) })
+      t.same(request.headersDistinct, { host: ['a'], ...(left && { connection: [left] }) })
+      t.same(request.rawHeaders, ['Host', 'a', ...(left ? ['Connection', left] : [])])
+    },
+  )
+}
