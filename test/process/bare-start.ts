@@ -6,8 +6,8 @@ import { isAlive, offspring, signal, until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
 
-/** What is nobody's business but the kids'. */
-export const theirs = { PATH: '/usr/bin:/bin', LANG: 'C', DATABASE: 'a=b' }
+/** What is nobody's business but the kids'. By PATH, `npm run mutants` finds what a test has left. */
+export const theirs = { PATH: process.env.PATH ?? '/usr/bin:/bin', LANG: 'C', DATABASE: 'a=b' }
 
 interface Start {
   readonly env: Record<string, string>
