@@ -2,9 +2,10 @@
 
 import { copyFileSync, linkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { get } from 'node:http'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { Deploy, Signalled, version } from '../process/deploy.js'
@@ -114,13 +115,36 @@ test('a server of release 0.1.0 whose files were removed serves on, whoever look
     )
     const list = new Run(t, ['list'], { env })
     await list.end(t)
-    const next = new Run(t, ['--handler', deploy.handler, '--listen', '127.0.0.1:0'], { env })
+    const namesake = join(shortDirectory(t), 'control')
+    const places = ['--listen', '127.0.0.1:0', ...(at === 0 ? [] : ['--control', namesake])]
+    const next = new Run(t, ['--handler', deploy.handler, ...places], { env })
     await next.ready()
+    if (at > 0) {
+      const other = new Run(t, ['ctl', 'status', '--control', namesake], { env })
+      t.equal(await other.end(t), 0, `a socket of the same name may be asked ${other.stderr}`)
+    }
     next.signal('SIGTERM')
     await next.end(t)
     await server.serves('one')
     await server.end(t)
   }
+})
+
+test('a kid whose files were removed is not taken for such a server', async (t) => {
+  const deploy = new Deploy(t)
+  const folder = deploy.path('release')
+  install(today, folder)
+  const [control, served] = [join(shortDirectory(t), 's'), join(shortDirectory(t), 's')]
+  const args = ['--handler', deploy.handler, '--control', control, '--listen', `unix:${served}`]
+  const server = new Run(t, [...args, '--kids', '1'], { program: commandOf(folder) })
+  await server.ready()
+  rmSync(folder, { recursive: true })
+  // Now nobody can tell that its socket is another one than the control socket.
+  renameSync(dirname(served), `${dirname(served)}.moved`)
+  const asks = new Run(t, ['ctl', 'status', '--control', control])
+  t.equal(await asks.end(t), 0, asks.stderr)
+  renameSync(`${dirname(served)}.moved`, dirname(served))
+  await server.stop(t)
 })
 
 test('a server that was started in a linked directory follows the link', async (t) => {
