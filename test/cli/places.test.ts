@@ -32,8 +32,14 @@ test('a port for all kids, one for each, and one that is opened later', async (t
   t.equal(await says(late), 'refused')
   for (const i of [1, 2]) t.equal(await says(port + i, `/open/${late}`), 'open')
   const served = new Set<string>()
-  const isServedByBoth = async () => served.add(await says(late)).size === 2
+  // Clients that come one after another may all get the kid that was busy last.
+  const isServedByBoth = async () => {
+    const answers = await Promise.all(Array.from({ length: 20 }, () => says(late)))
+    for (const answer of answers) served.add(answer)
+    return served.size > 1
+  }
   await until(isServedByBoth, 'both kids to serve the port that was opened later')
+  t.same(served, new Set(pids.map((pid) => `${late} ${pid}`)))
   for (const i of [1, 2]) await says(port + i, `/close/${late}`)
   const isClosed = async () => (await says(late)) === 'refused'
   await until(isClosed, 'it to be closed with the last server')
