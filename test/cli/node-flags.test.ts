@@ -98,7 +98,7 @@ test('kids of another user have the flags too, and who may not read a module is 
   t.match(JSON.parse(await it.ask()), { marks: ['a'], maxHeaderSize: 65_536 })
   await it.stop(t)
   chmodSync(join(cwd, 'a.mjs'), 0o600)
-  const fails = new Run(t, args, options)
+  const fails = new Run(t, [...args, '--listen', '127.0.0.1:0'], options)
   t.equal(await fails.end(t), 3)
   t.match(
     fails.stderr,

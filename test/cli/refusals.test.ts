@@ -128,13 +128,21 @@ test('--check refuses what cannot be served, in the words and with the exit code
   await refuses(4, { './away.cjs': /^cannot listen on 192\.0\.2\.1:8000: this machine has no / })
 })
 
+/** Other tests may have the default port just now. */
+const anyPort = ['--listen', '127.0.0.1:0']
+
 test('a command that is refused says one line', async (t) => {
   const at = place(t)
   const good = ['--handler', join(at, 'good.mjs')]
   const usage = await refused(t, [...good, '--slots', '0'], 2, /^--slots must be /)
   t.equal(usage.stderr.trimEnd().split('\n').length, 1)
   await refused(t, ['migrate', at], 2, `${at} is a directory`)
-  await refused(t, ['--kid', '/nowhere/kid --fast'], 3, /^no kid can start: .*\/nowhere\/kid/)
+  await refused(
+    t,
+    ['--kid', '/nowhere/kid --fast', ...anyPort],
+    3,
+    /^no kid can start: .*\/nowhere\/kid/,
+  )
 
   t.comment(
     'if a handler is not a module, no kid starts; nor does one without all its listeners, and no file is left',
@@ -164,7 +172,7 @@ test('a command that is refused says one line', async (t) => {
 test('a handler whose setup never finishes lets no kid start', async (t) => {
   const args = ['--handler', fixture('handlers/setup-hangs.js'), '--ready-timeout', '700ms']
   const late = /: kid \d was not up within readyTimeout \(700 ms\); its setup may never finish$/
-  await refused(t, [...args, '--kids', '2'], 3, late)
+  await refused(t, [...args, ...anyPort, '--kids', '2'], 3, late)
 })
 
 test('if the working directory has gone, the command says so', async (t) => {
@@ -185,7 +193,7 @@ test('what another user may not do is refused', { skip: noOtherUser }, async (t)
   const denied = `${secret} cannot be read: permission denied\n`
   const pid = fixture('handlers/says-its-pid.js')
   for (const [args, code, sentence] of [
-    [['--handler', secret], 3, `no kid can start: handler ${denied}`],
+    [['--handler', secret, ...anyPort], 3, `no kid can start: handler ${denied}`],
     [['--config', secret], 2, `configuration file ${denied}`],
     [[secret], 3, denied],
     [
