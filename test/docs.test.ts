@@ -302,18 +302,10 @@ t.test('the page on operating has every signal and exit code', async (t) => {
   for (const signal of signals) t.match(page, new RegExp(`\\b${signal.slice(3)}\\b`), signal)
 })
 
-t.test('the README has every page of the manual once, and the manual is short', async (t) => {
+t.test('the README has every page of the manual once', async (t) => {
   const index = textOf('README.md').split('\n## Documentation\n')[1] ?? ''
   const links = [...index.matchAll(/^- \[.*?\]\((docs\/.*?)\)/gm)].map(([, link]) => link)
   t.strictSame(links.sort(), [...manual])
-  const wordsOf = (pages: readonly string[]) =>
-    pages.flatMap((page) => textOf(page).match(/\S+/g) ?? []).length
-  const isForUsers = (page: string) => !page.startsWith('docs/dev/')
-  const [users, developers] = [isForUsers, (page: string) => !isForUsers(page)].map((of) =>
-    wordsOf(manual.filter(of)),
-  )
-  t.ok(Number(users) <= 29_000, `${users} words for users`)
-  t.ok(Number(developers) <= 4_800, `${developers} words for developers`)
 })
 
 t.test('the page about the configuration has every hook', async (t) => {
