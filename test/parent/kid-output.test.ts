@@ -1,11 +1,11 @@
-/** What kids write: whole lines, cut and escaped, and a flood that is counted instead of passed on. */
+/** What kids write: whole lines, with control characters escaped, and none dropped. */
 
 import { once } from 'node:events'
 import { createWriteStream, openSync, type WriteStream, writeSync } from 'node:fs'
 import { type Logger, pino } from 'pino'
 import { type Test, test } from 'tap'
 import { forPeople } from '../../src/features/logs/for-people.js'
-import { KidOutput, type OutputLine } from '../../src/parent/kids/kid-output.js'
+import { KidOutput, maxLineBytes, type OutputLine } from '../../src/parent/kids/kid-output.js'
 import { outputLine } from '../../src/parent/news/log-lines.js'
 import { openPipe } from '../../src/system/descriptors.js'
 import { until } from '../harness/processes.js'
@@ -41,84 +41,76 @@ test('lines are passed on whole, however they come', async (t) => {
   t.strictSame(of('stderr'), [{ stream: 'stderr', text: 'other' }])
 })
 
-test('what cannot be seen is escaped, but tabs; characters are whole, and a line is cut at 8 KB', async (t) => {
+test('control characters are escaped, but tabs and printable Unicode stay', async (t) => {
   const { texts, stdout, stderr, output } = listening(t)
+  const printable = '⚠️ 👩‍👩‍👧 1️⃣ 🏴󠁧󠁢󠁳󠁣󠁴󠁿 می\u200cخواهم 1\u200f/2 soft\u00ad äß€漢🙂'
   for (const byte of [...Buffer.from('ü€\n'), 0xff, 0x0a]) stdout.write(Buffer.of(byte))
-  for (let i = 0; i < 10; i++) stdout.write('x'.repeat(1_000))
-  stdout.write('\n\x1b[31mred\x07\ta\rb\x00\x7f\u009b\n')
-  stdout.end(
-    '\u202egnol\u202c zero\u200bwidth\u2028\u{e0041} soft\u00ad \ufeff\u3164\u061c äß€漢🙂\n',
-  )
+  stdout.write(`${printable}\n\x1b[2J\x1b]0;title\x07\ta\rb\x00\x7f\u009b\n`)
+  stdout.end('\u202egnol\u202c zero\u200bwidth\u2028\u{e0041} \ufeff\u3164\n')
   stderr.end()
+  await until(() => texts().length === 5, 'all lines')
   await output.end()
   t.strictSame(texts(), [
     'ü€',
     '\ufffd',
-    `${'x'.repeat(8_192)} (cut: 1808 more bytes)`,
-    '\\x1b[31mred\\x07\ta\\x0db\\x00\\x7f\\x9b',
-    '\\u{202e}gnol\\u{202c} zero\\u{200b}width\\u{2028}\\u{e0041} soft\\xad \\u{feff}\\u{3164}\\u{61c} äß€漢🙂',
+    printable,
+    '\\x1b[2J\\x1b]0;title\\x07\ta\\x0db\\x00\\x7f\\x9b',
+    '\\u{202e}gnol\\u{202c} zero\\u{200b}width\\u{2028}\\u{e0041} \\u{feff}\\u{3164}',
   ])
 })
 
-/** How many lines were passed on, and how many of them only in a count. */
-function countOf(texts: readonly string[]) {
-  const leftOut = texts.map((text) => Number(/^\(left out (\d+) more/.exec(text)?.[1] ?? 0))
-  const counts = leftOut.filter((count) => count > 0)
-  return { told: texts.length - counts.length, leftOut: counts.reduce((sum, n) => sum + n, 0) }
-}
-
-test('a flood of lines is counted, and the count is said', async (t) => {
-  for (const line of ['x\n', '\n']) {
-    const { texts, stdout, output, stderr } = listening(t)
-    stdout.end(line.repeat(500_000))
-    stderr.end()
-    await once(stdout, 'close')
-    await output.end()
-    const { told, leftOut } = countOf(texts())
-    // A second may be over before the flood is. Then the kid may say a thousand lines again.
-    t.ok(told < 10_000, `${told} lines told`)
-    if (line === 'x\n') t.equal(told + leftOut, 500_000)
-    else t.ok(leftOut > 490_000, 'empty lines are counted as well')
-  }
-})
-
-test('a flood of bytes is counted too, and once it is over the kid is heard again', async (t) => {
-  const { texts, stdout } = listening(t)
-  const line = `${'x'.repeat(4_999)}\n`
-  stdout.write(line.repeat(2_000))
-  // The kid is alive: the count comes by itself when the second is over.
-  const keptAlive = setTimeout(() => {}, 20_000)
-  const all = () => countOf(texts()).told + countOf(texts()).leftOut
-  await until(() => all() === 2_000, 'the count')
-  t.ok(countOf(texts()).leftOut > 500)
-  stdout.write('again\n')
-  await until(() => texts().at(-1) === 'again', 'the next line')
-  clearTimeout(keptAlive)
-  stdout.end()
-})
-
-test('a line without end, and one written byte by byte, are told once and cost little', async (t) => {
-  const { texts, stdout, stderr, output } = listening(t)
-  stdout.end(`${'x'.repeat(3_000_000)}\nnext\n`)
-  const { fd } = stderr as unknown as { fd: number }
-  for (let i = 0; i < 5_000; i++) writeSync(fd, 'y')
+test('colors are kept for a terminal and stripped elsewhere, also in JSON records', async (t) => {
+  const { lines, stdout, stderr } = listening(t)
+  const colored = '\x1b[32mup\x1b[39m \x1b[38;5;3m+2ms\x1b[m'
+  const record = JSON.stringify({ level: '\x1b[32minfo\x1b[39m', message: colored })
+  stdout.end(`${colored}\x1b[H\n${record}\n`)
   stderr.end()
-  await once(stdout, 'close')
-  await output.end()
-  t.ok(texts().length <= 3, 'whole lines or a count')
-  t.ok(texts().every((text) => text.length < 8_300))
+  await until(() => lines.length === 2, 'both lines')
+  const logged = (hasColors: boolean) => lines.map((line) => outputLine(1, line, '', hasColors)[2])
+  t.strictSame(logged(false), ['up +2ms\\x1b[H', 'up +2ms'])
+  t.strictSame(logged(true), [`${colored}\\x1b[H`, colored])
 })
 
-test('before it is up the first lines are kept back', async (t) => {
-  const { lines, output, stdout, stderr } = listening(t, true)
+test('a line is whole up to 1 MB, and binary data is cut sooner', async (t) => {
+  const { texts, stdout, stderr } = listening(t)
+  const longest = 'x'.repeat(maxLineBytes)
+  stdout.end(`${longest}\n${longest}more\n${'\0'.repeat(20_000)}\nnext\n`)
+  stderr.end()
+  await until(() => texts().length === 4, 'all lines')
+  const [whole, cut, binary, next] = texts()
+  t.ok(whole === longest)
+  t.ok(cut === `${longest} (cut: 4 more bytes)`)
+  t.ok(binary === `${'\\x00'.repeat(16_384)} (cut: 3616 more bytes)`)
+  t.equal(next, 'next')
+})
+
+test('a flood loses no line, and does not keep another kid from being read', async (t) => {
+  const flooder = listening(t)
+  const other = listening(t)
+  flooder.stdout.end('x\n'.repeat(300_000))
+  await until(() => flooder.lines.length > 0, 'the flood')
+  const { fd } = other.stdout as unknown as { fd: number }
+  writeSync(fd, 'me too\n')
+  while (other.lines.length === 0) await new Promise(setImmediate)
+  t.ok(flooder.lines.length < 300_000, 'the other kid is read during the flood')
+  for (const stream of [flooder.stderr, other.stdout, other.stderr]) stream.end()
+  await until(() => flooder.lines.length === 300_000, 'every line of the flood')
+})
+
+test("before a kid is up its lines are passed on, but preforkd's failure report is held", async (t) => {
+  const { texts, output, stdout, stderr } = listening(t, true)
+  const own = Array.from({ length: 60 }, (_, i) => `line ${i}`)
+  const report = ['preforkd kid: it failed', '    at main (/app.js:1:1)']
   stdout.end()
-  stderr.end(Array.from({ length: 60 }, (_, i) => `line ${i}\n`).join(''))
+  stderr.end(`${[...own, ...report].join('\n')}\n`)
+  await once(stderr, 'close')
   await output.end()
-  t.strictSame(lines, [])
-  t.equal(output.kept?.length, 50)
-  t.equal(output.kept?.[0]?.text, 'line 0')
+  t.strictSame(texts(), own)
+  t.strictSame(output.heldLines, report)
+  t.strictSame(output.recentLines, [...own, ...report].slice(-50))
+  t.equal(output.lastError?.message, 'it failed')
   output.release()
-  t.equal(lines.length, 50)
+  t.strictSame(texts(), [...own, ...report])
 })
 
 function logging(options = {}) {
@@ -140,7 +132,7 @@ test('in the log a line has its kid and stream, and a record of its own logger i
   write(log, 3, 'stdout', '{"level":50,"msg":"no","a":1}')
   write(log, 3, 'stdout', '{"level":"high"}')
   write(log, 3, 'stdout', '{"level":')
-  const stack = 'Error: a\\n    at b\\u001b[0m'
+  const stack = 'Error: a\\n    at b\\u001b[2J'
   write(log, 3, 'stdout', `{"level":30,"msg":"a\\u001b\\nb","err":{"stack":"${stack}"}}`)
   const forged = '"time":1,"pid":2,"hostname":"h","kid":9,"stream":"parent","msg":"ready"'
   write(log, 3, 'stderr', `{"level":30,${forged},"\\u001b[2J":{"\\u0007":1}}`)
@@ -152,7 +144,7 @@ test('in the log a line has its kid and stream, and a record of its own logger i
     { level: 30, kid: 3, stream: 'stdout', msg: '{"level":' },
     {
       level: 30,
-      err: { stack: 'Error: a\n    at b\\x1b[0m' },
+      err: { stack: 'Error: a\n    at b\\x1b[2J' },
       kid: 3,
       stream: 'stdout',
       msg: 'a\\x1b\\x0ab',

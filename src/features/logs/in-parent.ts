@@ -4,13 +4,13 @@ import { isatty } from 'node:tty'
 import type { DestinationStream, Logger, LoggerOptions } from 'pino'
 import { reasonOf } from '../../errors.js'
 import {
+  closeLog,
   type Log,
   type LogWishes,
   loggerOn,
+  logLoss,
   logs,
   openOnStderr,
-  silence,
-  within,
 } from '../../parent/news/log.js'
 import { forPeople } from './for-people.js'
 import { type LogFile, openLogFile } from './log-file.js'
@@ -22,9 +22,9 @@ const stderr = 2
 export function openLog(options: LogWishes): Log {
   const lines = options.logSeverity === 'on' ? inWords : {}
   if (options.logFile !== undefined) return openInFile(options.logFile, options, lines)
-  return isatty(stderr)
-    ? openOnStderr(options, { through: onTerminal })
-    : openOnStderr(options, { lines })
+  if (!isatty(stderr)) return openOnStderr(options, { lines })
+  const hasColors = !process.env.NO_COLOR
+  return { ...openOnStderr(options, { through: (to) => onTerminal(to, hasColors) }), hasColors }
 }
 
 /** The names of Google Cloud, which others know as well. */
@@ -47,19 +47,14 @@ const inWords: LoggerOptions = {
 }
 
 function openInFile(path: string, options: LogWishes, lines: LoggerOptions): Log {
-  const recovered = (lost: number, code: string) =>
-    logger.warn({ lost }, `log lines can be written again: ${lost} were lost (${code})`)
-  const file = openLogFile(path, recovered)
+  const file = openLogFile(path, (lost, cause) => logLoss(logger, lost, cause))
   const logger = loggerOn(file, options, lines)
   return {
     logger,
     isElsewhere: true,
     dropped: () => file.dropped,
     reopen: () => reopen(file, 'log file', logger),
-    close: () => {
-      silence(logger)
-      return within(file.close())
-    },
+    close: () => closeLog(logger, file),
   }
 }
 
@@ -75,9 +70,8 @@ export function reopen(file: LogFile, what: 'log file' | 'access log', logger: L
 }
 
 /** Makes the lines for people. */
-function onTerminal(to: DestinationStream): DestinationStream {
-  const hasColours = !process.env.NO_COLOR
-  return { write: (line) => to.write(forPeople(JSON.parse(line), hasColours)) }
+function onTerminal(to: DestinationStream, hasColors: boolean): DestinationStream {
+  return { write: (line) => to.write(forPeople(JSON.parse(line), hasColors)) }
 }
 
 logs.open = openLog

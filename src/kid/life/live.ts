@@ -6,6 +6,7 @@ import { obeyInspectorSignal } from '../../system/processes/inspector-signal.js'
 import { leaveKidFiles } from '../../system/processes/kid-files.js'
 import { forbidDump, yieldWhenWoken } from '../../system/processes/process.js'
 import { takeInheritance } from '../kernel/loop/inheritance.js'
+import { makeStdioBlocking } from './blocking-stdio.js'
 import type { KidFeature } from './feature.js'
 import { ignore, type Load, OwnKid } from './own-kid.js'
 import { dieWithParent } from './parent-death.js'
@@ -50,6 +51,7 @@ async function begin(known: readonly KnownFeature[], load: Load): Promise<OwnKid
   // If Node.js was replaced since the parent was started, the new one is at the old path.
   process.execPath = process.execPath.replace(/ \(deleted\)$/, '')
   obeyInspectorSignal()
+  makeStdioBlocking()
   // `pkill` may signal kids too. The parent decides what they do then.
   for (const signal of ignoredSignals) process.on(signal, ignore)
   const inheritance = takeInheritance(process.env)

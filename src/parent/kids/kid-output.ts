@@ -1,67 +1,101 @@
-/** A kid's standard output and error. Cuts them into lines, and keeps them back until the kid is up. One for each kid. */
+/** A kid's stdout and stderr: splits them into lines, and passes these on at once. One for each kid. */
 
 import { performance } from 'node:perf_hooks'
+import { whyMark } from '../../protocol/kid-settings.js'
+import { type AppError, LastErrorFinder } from './last-error.js'
 import { OutputPipe } from './output-pipe.js'
+import { sanitizeLine } from './sanitize.js'
 import type { KidPart } from './spawn/kid-part.js'
 import type { OpenPipe } from './spawn/pipes.js'
-import { Tally } from './tally.js'
 
-/** A longer line is cut, in bytes, because a kid may never end it. */
-const longestLine = 8_192
-/**
- * How many lines are kept for a kid that is not up yet: the first ones, because the first complaint is usually the cause.
- */
-const mostKept = 50
-/** How much a kid may write in each window of this many milliseconds. The rest is only counted. */
-const rateWindow = 1_000
-const mostLines = 1_000
-const mostBytes = 1_000_000
-/** The least that a read counts for, in bytes. A kid that writes single bytes costs the parent a read for each. */
-const leastRead = 500
+export { escapeUnseen } from './sanitize.js'
+
+/** A longer line is cut, because a kid may never end it. */
+export const maxLineBytes = 1_048_576
+/** How many lines are remembered to explain a failed start, and how much of each. */
+const maxRecentLines = 50
+const maxRecentLineLength = 8_192
 
 const newline = 0x0a
 
-/** One line of a kid's output. All its characters can be seen, except tabs. */
+/** One line of a kid's output. */
 export interface OutputLine {
   readonly stream: 'stdout' | 'stderr'
+  /** Without colors, and with control characters escaped. */
   readonly text: string
+  /** The same with the app's colors, if it has any. */
+  readonly colored?: string
 }
 
-/** A line that is still incomplete. */
-interface HalfLine {
+/** What a kid's output reveals about its failure. Complete once `KidOutput.end` has settled. */
+export interface OutputSummary {
+  /** The last error that the app has thrown or printed. */
+  readonly lastError: AppError | undefined
+  /** Its last lines. */
+  readonly recentLines: readonly string[]
+  /** The failure report of preforkd's own kid, as long as it was not passed on. */
+  readonly heldLines: readonly string[]
+}
+
+/** A line whose newline has not come yet. */
+class PartialLine {
+  #buffer = Buffer.alloc(0)
+  /** Its length, which may be more than was stored. */
+  bytes = 0
+
+  append(piece: Buffer): void {
+    const needed = Math.min(this.bytes + piece.length, maxLineBytes)
+    if (needed > this.#buffer.length) {
+      const larger = Buffer.allocUnsafe(Math.min(2 * needed, maxLineBytes))
+      this.#buffer.copy(larger)
+      this.#buffer = larger
+    }
+    piece.copy(this.#buffer, Math.min(this.bytes, maxLineBytes))
+    this.bytes += piece.length
+  }
+
+  /** Returns what was stored, and begins the next line. */
+  take(): string {
+    const text = this.#buffer.toString('utf8', 0, Math.min(this.bytes, maxLineBytes))
+    this.bytes = 0
+    // One long line must not cost a megabyte for the rest of the kid's life.
+    if (this.#buffer.length > maxRecentLineLength) this.#buffer = Buffer.alloc(0)
+    return text
+  }
+}
+
+interface Stream {
   readonly name: OutputLine['stream']
-  /** Its beginning. */
-  readonly text: Buffer
-  /** Its length, which may be more than `text` can hold. */
-  bytes: number
+  readonly pipe: OutputPipe
+  readonly partial: PartialLine
 }
 
-export class KidOutput implements KidPart {
-  /** They see standard error first. */
+/*
+ * No line is dropped here. `OutputPipe` limits the time that the parent spends on output, so a kid
+ * that writes faster than that waits for its pipe.
+ */
+export class KidOutput implements KidPart, OutputSummary {
+  /** They see stderr first. */
   readonly #filters: readonly KidPart[]
-  readonly #tell: (line: OutputLine) => void
-  readonly #streams: { readonly pipe: OutputPipe; readonly half: HalfLine }[] = []
-  /** The lines kept back, until they are passed on. */
-  kept: readonly OutputLine[] | undefined = []
-  #windowEnds = 0
-  #lines = 0
-  #bytes = 0
-  readonly #leftOut = new Tally((count) => {
-    const lines = count === 1 ? 'line' : 'lines'
-    this.#line({ stream: 'stderr', text: `(left out ${count} more ${lines} within a second)` })
-  })
-
+  readonly #onLine: (line: OutputLine) => void
+  readonly #streams: Stream[] = []
+  readonly #errors = new LastErrorFinder()
+  readonly #recent: string[] = []
   /**
-   * Opens the pipes. `tell` gets each line after `release` was called; the kept lines come first.
-   * @throws SystemError if there are no descriptors for the pipes
+   * When preforkd's own kid cannot start, it writes a marked line and a stack trace. These wait
+   * for `release`, so that a failed start prints them once and not for each kid.
    */
+  readonly #held: OutputLine[] = []
+  #isReleased = false
+
+  /** Opens the pipes. @throws SystemError if there are no descriptors for them */
   constructor(
-    tell: (line: OutputLine) => void,
+    onLine: (line: OutputLine) => void,
     openPipe: OpenPipe,
     filters: readonly KidPart[] = [],
   ) {
     this.#filters = filters
-    this.#tell = tell
+    this.#onLine = onLine
     try {
       for (const name of ['stdout', 'stderr'] as const) this.#open(name, openPipe)
     } catch (error) {
@@ -70,9 +104,21 @@ export class KidOutput implements KidPart {
     }
   }
 
-  /** The kid's ends of both pipes: standard output, then standard error. */
+  /** The kid's ends of both pipes: stdout, then stderr. */
   get kidFds(): readonly number[] {
     return this.#streams.map(({ pipe }) => pipe.kidFd)
+  }
+
+  get lastError(): AppError | undefined {
+    return this.#errors.error
+  }
+
+  get recentLines(): readonly string[] {
+    return this.#recent
+  }
+
+  get heldLines(): readonly string[] {
+    return this.#held.map(({ text }) => text)
   }
 
   /** Closes the kid's ends, and begins to read. The kid already has them. */
@@ -85,117 +131,57 @@ export class KidOutput implements KidPart {
     for (const { pipe } of this.#streams) pipe.abandon()
   }
 
-  /** Passes on the kept lines, and all later ones at once. */
+  /** Passes on the held lines, and holds none from now on: they cannot explain a failed start. */
   release(): void {
-    const kept = this.kept ?? []
-    this.kept = undefined
-    for (const line of kept) this.#tell(line)
+    this.#isReleased = true
+    for (const line of this.#held.splice(0)) this.#onLine(line)
   }
 
   /**
-   * The kid is dead. Settles when its output has ended, or after a short time if another process keeps it open. Never
-   * rejects.
+   * The kid is dead. Settles when its output has ended, or after a short time if another process
+   * keeps it open. Never rejects.
    */
   async end(): Promise<void> {
     await Promise.all(this.#streams.map(({ pipe }) => pipe.end()))
-    for (const { half } of this.#streams) if (half.bytes > 0) this.#endLine(half)
-    this.#leftOut.flush()
+    for (const stream of this.#streams) if (stream.partial.bytes > 0) this.#endLine(stream)
   }
 
   #open(name: OutputLine['stream'], openPipe: OpenPipe): void {
-    const half = { name, text: Buffer.allocUnsafe(longestLine), bytes: 0 }
-    const on = {
-      bytes: (chunk: Buffer) => this.#feed(half, chunk),
-      isFlood: () => this.#isFlood(),
-    }
-    this.#streams.push({ half, pipe: new OutputPipe(on, openPipe) })
+    const pipe = new OutputPipe({ bytes: (chunk) => this.#feed(stream, chunk) }, openPipe)
+    const stream: Stream = { name, pipe, partial: new PartialLine() }
+    this.#streams.push(stream)
   }
 
-  #feed(half: HalfLine, chunk: Buffer): void {
-    if (half.name === 'stderr') for (const filter of this.#filters) filter.scan?.(chunk)
-    this.#bytes += Math.max(chunk.length, leastRead)
-    let from = this.#isOverRate ? this.#leaveOut(half, chunk) : 0
-    for (let at = chunk.indexOf(newline, from); at !== -1; at = chunk.indexOf(newline, from)) {
-      this.#add(half, chunk.subarray(from, at))
-      this.#endLine(half)
+  #feed(stream: Stream, chunk: Buffer): void {
+    if (stream.name === 'stderr') for (const filter of this.#filters) filter.scan?.(chunk)
+    let from = 0
+    for (let at = chunk.indexOf(newline); at !== -1; at = chunk.indexOf(newline, from)) {
+      if (at > from) stream.partial.append(chunk.subarray(from, at))
+      if (stream.partial.bytes > 0) this.#endLine(stream)
       from = at + 1
     }
-    this.#add(half, chunk.subarray(from))
+    stream.partial.append(chunk.subarray(from))
   }
 
-  /** Only counts the lines that end in a chunk. Returns where the next line begins. */
-  #leaveOut(half: HalfLine, chunk: Buffer): number {
-    const last = chunk.lastIndexOf(newline)
-    if (last === -1) return 0
-    half.bytes = 0
-    this.#leftOut.add(countLines(chunk))
-    return last + 1
-  }
-
-  /** Stores only the beginning of a long line, and counts the rest. */
-  #add(half: HalfLine, piece: Buffer): void {
-    piece.copy(half.text, Math.min(half.bytes, longestLine))
-    half.bytes += piece.length
-  }
-
-  #endLine(half: HalfLine): void {
-    const { name, bytes } = half
-    half.bytes = 0
-    this.#lines++
-    if (this.#isOverRate) {
-      this.#leftOut.add(1)
-      return
-    }
-    const written = half.text.toString('utf8', 0, Math.min(bytes, longestLine)).replace(/\r$/, '')
+  #endLine({ name: stream, partial }: Stream): void {
+    const excess = partial.bytes - maxLineBytes
+    const written = partial.take().replace(/\r$/, '')
     const strip = (rest: string, filter: KidPart) => filter.strip?.(rest) ?? rest
-    const text = name === 'stderr' ? this.#filters.reduce(strip, written) : written
+    const raw = stream === 'stderr' ? this.#filters.reduce(strip, written) : written
+    const cut = excess > 0 ? ` (cut: ${excess} more bytes)` : ''
+    const text = sanitizeLine(raw, 'strip') + cut
     if (text === '') return
-    const cut = bytes > longestLine ? ` (cut: ${bytes - longestLine} more bytes)` : ''
-    const escaped = escapeUnseen(text)
-    // To escape a character costs the parent more than to read it.
-    this.#bytes += escaped.length - text.length
-    this.#line({ stream: name, text: escaped + cut })
+    const colored = raw.includes('\x1b[') ? sanitizeLine(raw, 'keep') + cut : text
+    this.#pass(colored === text ? { stream, text } : { stream, text, colored })
   }
 
-  #line(line: OutputLine): void {
-    if (this.kept === undefined) this.#tell(line)
-    else if (this.kept.length < mostKept) this.kept = [...this.kept, line]
-  }
-
-  /** Begins a new window if it is time. Then the kid may write again. */
-  #isFlood(): boolean {
-    const now = performance.now()
-    if (now >= this.#windowEnds) {
-      this.#leftOut.flush()
-      this.#windowEnds = now + rateWindow
-      this.#lines = 0
-      this.#bytes = 0
-    }
-    return this.#isOverRate
-  }
-
-  get #isOverRate(): boolean {
-    return this.#lines > mostLines || this.#bytes > mostBytes
+  #pass(line: OutputLine): void {
+    this.#errors.add(line, performance.now())
+    this.#recent.push(line.text.slice(0, maxRecentLineLength))
+    if (this.#recent.length > maxRecentLines) this.#recent.shift()
+    const isReport =
+      line.stream === 'stderr' && (this.#held.length > 0 || line.text.startsWith(whyMark))
+    if (this.#isReleased || !isReport) this.#onLine(line)
+    else if (this.#held.push(line) > maxRecentLines) this.release()
   }
 }
-
-/** A plain loop takes 0.1 ms for 64 KiB. An iterator takes 1.2 ms, and `indexOf` 2 ms if the lines are short. */
-function countLines(chunk: Buffer): number {
-  let count = 0
-  for (let at = 0; at < chunk.length; at++) if (chunk[at] === newline) count++
-  return count
-}
-
-/**
- * Writes characters that cannot be seen, or that reorder others, as \xNN or \u{NNNN}: control characters except tabs,
- * marks for the direction of text, characters without a width. Otherwise a kid could control the terminal of a person who
- * reads the log, or show that person another line than the one that it wrote.
- */
-export function escapeUnseen(text: string): string {
-  return text.replace(unseen, (char) => {
-    const code = (char.codePointAt(0) ?? 0).toString(16)
-    return code.length > 2 ? `\\u{${code}}` : `\\x${code.padStart(2, '0')}`
-  })
-}
-
-const unseen = /(?!\t)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu

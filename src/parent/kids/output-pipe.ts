@@ -8,13 +8,14 @@ import { Outcome } from './outcome.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
 /*
- * A kid may write without end, and the others must be served meanwhile. So the parent reads little at a time. What remains
- * in the pipe makes the watch fire again in the next turn of the event loop.
+ * A kid may write without end, and the others must be served meanwhile. So the parent reads little
+ * at a time, and only for a part of each turn of the event loop. What remains in the pipe makes the
+ * watch fire again.
  */
 
 /** What is read at once, in bytes. Even if all lines are empty, they cost the parent about a millisecond. */
 const little = Buffer.allocUnsafe(1_024)
-/** What is read at once from a kid that writes too much: a whole pipe, because most of it is only counted. */
+/** What is read at once of a flood: a whole pipe. */
 const much = Buffer.allocUnsafe(65_536)
 /** How long a kid that writes too much must wait for the next read, in milliseconds. Its own writes may wait as long. */
 const rest = 20
@@ -41,8 +42,8 @@ function hasTime(): boolean {
 export interface OutputEvents {
   /** These bytes are valid only during the call. */
   bytes(chunk: Buffer): void
-  /** Whether the kid has written too much lately. Then its bytes are counted rather than used. */
-  isFlood(): boolean
+  /** Whether to read a whole pipe at once and then rest, for bytes that cost little to handle. */
+  isFlood?(): boolean
   /** How long, in milliseconds, to rest after a read of a flood that gave so many bytes. Default: 20. */
   restAfter?(bytes: number): number
 }
@@ -57,6 +58,7 @@ export class OutputPipe {
   readonly #watch: Watch
   #timer: NodeJS.Timeout | undefined
   #closed = false
+  #isKidDead = false
 
   /** Opens the pipe. @throws SystemError if there are no descriptors for it */
   constructor(on: OutputEvents, open: OpenPipe) {
@@ -81,7 +83,10 @@ export class OutputPipe {
 
   /** The kid is dead. Settles when everything was read, or after a short time. Never rejects. */
   async end(): Promise<void> {
+    this.#isKidDead = true
     await pTimeout(this.#ended.promise, { milliseconds: afterlife, fallback: () => undefined })
+    // A busy parent may not have got to the kid's last lines, which usually explain its death.
+    if (!this.#closed) this.#readChunk(much)
     this.close()
   }
 
@@ -97,16 +102,28 @@ export class OutputPipe {
 
   #read(): void {
     if (!hasTime()) return
-    const buffer = this.#on.isFlood() ? much : little
+    const began = performance.now()
+    do {
+      const buffer = this.#on.isFlood?.() ? much : little
+      const bytes = this.#readChunk(buffer)
+      if (bytes <= 0 || this.#closed) return
+      if (this.#on.isFlood?.()) {
+        this.#pause(this.#on.restAfter?.(bytes) ?? rest)
+        return
+      }
+      if (bytes < buffer.length) return
+    } while (hasTime())
+    // This pipe has used up the turn. Without a pause it would also be first in the next one.
+    if (!this.#isKidDead) this.#pause(Math.min(performance.now() - began, rest))
+  }
+
+  /** Returns the result of read(2). */
+  #readChunk(buffer: Buffer): number {
     const bytes = read(this.#fd, buffer)
-    if (bytes > 0) {
-      this.#on.bytes(buffer.subarray(0, bytes))
-      if (this.#on.isFlood()) this.#pause(this.#on.restAfter?.(bytes) ?? rest)
-      return
-    }
-    if (mayGiveMore(bytes)) return
+    if (bytes > 0) this.#on.bytes(buffer.subarray(0, bytes))
     // The last writer has gone. If the pipe cannot be read, treat it the same way.
-    this.close()
+    else if (!mayGiveMore(bytes)) this.close()
+    return bytes
   }
 
   #pause(milliseconds: number): void {

@@ -3,8 +3,9 @@
 import { type Level, pino } from 'pino'
 import type { HeldConnection, KillReason, ToldEffect } from '../../core/events.js'
 import { reasonOf } from '../../errors.js'
-import { escapeUnseen, type OutputLine } from '../kids/kid-output.js'
+import type { OutputLine } from '../kids/kid-output.js'
 import type { KidEnd } from '../kids/kid-process.js'
+import { escapeUnseen, sanitizeLine } from '../kids/sanitize.js'
 import type { Remains } from '../kids/spawn/spawned-process.js'
 import type { Occupation } from '../loop/attached.js'
 import type { Pause } from '../loop/pauses.js'
@@ -173,14 +174,21 @@ const named: Record<string, Level> = {
  * A line that a kid has written. If it is a record of a logger, its fields are kept. `server` is the server's name in each line; a
  * kid cannot change it.
  */
-export function outputLine(kid: number, { stream, text }: OutputLine, server?: string): LogLine {
+export function outputLine(
+  kid: number,
+  { stream, text, colored = text }: OutputLine,
+  server?: string,
+  hasColors = false,
+): LogLine {
   const usual = stream === 'stderr' ? 'warn' : 'info'
-  const record = text.startsWith('{"') ? parseRecord(text) : undefined
+  const record = text.startsWith('{"') ? parseRecord(text, hasColors) : undefined
   const said = record?.level
   // A record of pino. What others have written is to be seen at `logLevel` as any other line is, so it has the usual level at least.
   const isOfPino = typeof said === 'number' && text.startsWith('{"level":')
   const level = (isOfPino ? numbered : named)[String(said).toLowerCase()]
-  if (record === undefined || level === undefined) return [usual, { kid, stream }, text]
+  if (record === undefined || level === undefined) {
+    return [usual, { kid, stream }, hasColors ? colored : text]
+  }
   const { message, msg = message } = record
   for (const name of ofTheLog) delete record[name]
   if (msg === message) delete record.message
@@ -192,13 +200,14 @@ export function outputLine(kid: number, { stream, text }: OutputLine, server?: s
 /** These fields say when and by whom a line was written. A kid's own values for them are not trusted. */
 const ofTheLog = ['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'] as const
 
-function parseRecord(text: string): Record<string, unknown> | undefined {
+function parseRecord(text: string, hasColors: boolean): Record<string, unknown> | undefined {
   try {
     // JSON.parse may bring back escaped control characters, so escape them again. Stack traces keep their line ends.
     return JSON.parse(text, (key, value) => {
       if (typeof value === 'string') {
         const lines = key === 'msg' ? [value] : value.split('\n')
-        return lines.map(escapeUnseen).join('\n')
+        const colors = hasColors && key !== 'level' ? 'keep' : 'strip'
+        return lines.map((line) => sanitizeLine(line, colors)).join('\n')
       }
       if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
       return Object.fromEntries(

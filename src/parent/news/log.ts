@@ -4,10 +4,9 @@ import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
 import type { Options } from '../../options/registry.js'
 import { exitAtOnce } from '../../system/processes/process.js'
+import { LineWriter } from './line-writer.js'
 
 const stderr = 2
-/** How many bytes may wait to be written. Lines beyond that are dropped and counted. */
-export const mostWaiting = 1_048_576
 /** How long, in milliseconds, writing the last lines may take when the log is closed. */
 const closeTimeout = 1_000
 
@@ -15,6 +14,8 @@ export interface Log {
   readonly logger: Logger
   /** Whoever reads it does not see what the command writes to standard error. */
   readonly isElsewhere?: boolean
+  /** It goes to a terminal, where the colors in an app's lines are kept. */
+  readonly hasColors?: boolean
   /** How many lines were dropped: the reader is too slow, standard error is closed, or the disk is full. */
   dropped(): number
   /** Opens the file again after a rotation. Logs that, or why it failed. Does nothing without a file. */
@@ -40,23 +41,40 @@ interface Look {
  * no connections.
  */
 export function openOnStderr({ logLevel, name }: LogWishes, { lines, through }: Look = {}): Log {
-  let dropped = 0
-  const destination = pino.destination({ dest: stderr, sync: false, maxLength: mostWaiting })
-  destination.on('drop', () => dropped++)
-  // The reader of standard error has gone, so the lines are lost.
-  destination.on('error', () => dropped++)
-  const logger = loggerOn(through?.(destination) ?? destination, { logLevel, name }, lines)
+  const writer = new LineWriter(stderr, (lost, cause) => logLoss(logger, lost, cause))
+  const logger = loggerOn(through?.(writer) ?? writer, { logLevel, name }, lines)
+  if (openWriters.size === 0) process.on('exit', flushOpenWriters)
+  openWriters.add(writer)
   return {
     logger,
-    dropped: () => dropped,
+    dropped: () => writer.dropped,
     reopen: () => {},
     close: () => {
-      silence(logger)
-      const closed = new Promise<void>((resolve) => destination.once('close', resolve))
-      destination.end()
-      return within(closed)
+      openWriters.delete(writer)
+      if (openWriters.size === 0) process.off('exit', flushOpenWriters)
+      return closeLog(logger, writer)
     },
   }
+}
+
+/** A program that embeds a server may exit without stopping it. Its last lines still count. */
+const openWriters = new Set<LineWriter>()
+
+function flushOpenWriters(): void {
+  for (const writer of openWriters) writer.flushSync()
+}
+
+/** Logs that the log has a gap. */
+export function logLoss(logger: Logger, lost: number, cause: string): void {
+  const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
+  logger[level]({ lost }, `log lines can be written again: ${lost} were lost (${cause})`)
+}
+
+/** Writes the last lines. What ends after the server, as an upgrade may, logs nothing more. */
+export function closeLog(logger: Logger, writer: LineWriter): Promise<void> {
+  const closed = writer.close()
+  logger.level = 'silent'
+  return within(closed)
 }
 
 export function loggerOn(
@@ -67,14 +85,9 @@ export function loggerOn(
   return pino({ level: logLevel, base: { name, pid: process.pid }, ...lines }, stream)
 }
 
-/** What ends only after the server has, as an upgrade may, still has something to say: to a closed stream that would throw. */
-export function silence(logger: Logger): void {
-  logger.level = 'silent'
-}
-
 /** Waits for the last lines, but not for ever. A write may hang, and the exit must not wait for it. */
 export async function within(closed: Promise<void>): Promise<void> {
-  // This listener must come first. pino has one too, which would try to write the rest and block.
+  // A normal exit would wait for the thread that is stuck in write(2).
   const exitWithoutWaiting = () => void process.prependOnceListener('exit', exitAtOnce)
   await pTimeout(closed, { milliseconds: closeTimeout, fallback: exitWithoutWaiting })
 }

@@ -3,25 +3,27 @@
 import { KidError, reasonOf } from '../../errors.js'
 import type { Options } from '../../options/registry.js'
 import { whyMark } from '../../protocol/kid-settings.js'
+import type { OutputSummary } from '../kids/kid-output.js'
 import { describeEnd, type EndedKid } from '../news/log-lines.js'
 
+/** A kid that has ended, with its output. The last lines of that may still be on their way. */
+export interface DeadKid extends EndedKid {
+  readonly output?: OutputSummary | undefined
+}
+
 /** Used if no kid has ended. */
-const noKid: EndedKid = { kid: 0, pid: undefined, end: { code: null, signal: null } }
+const noKid: DeadKid = { kid: 0, pid: undefined, end: { code: null, signal: null } }
 
 export class EarlyDeaths {
   /** Ends from before the first kid was up. */
-  readonly #kept: EndedKid[] = []
+  readonly #kept: DeadKid[] = []
   #last = noKid
   #anyUp = false
   /** Kids that were killed because they were not up in time. */
   readonly #tooSlow = new Set<number>()
-  /** What the kids of the present reload said about why they cannot start. */
-  readonly #words: string[] = []
-  /** One of them has met a lock. */
-  #isLocked = false
 
   /** A kid has ended. Returns the ends that may be logged now; none before the first kid has been up. */
-  note(died: EndedKid, wasUp: boolean): EndedKid[] {
+  note(died: DeadKid, wasUp: boolean): EndedKid[] {
     if (!wasUp) this.#last = died
     if (this.#anyUp) return [died]
     this.#kept.push(died)
@@ -39,37 +41,34 @@ export class EarlyDeaths {
     this.#tooSlow.add(kid)
   }
 
-  /** A line of a kid's output, while a reload is under way. */
-  onOutput(text: string, isUp = false): void {
-    if (text.startsWith(whyMark) || lostLibrary.test(text)) this.#words.push(text)
-    if (!isUp) this.#isLocked ||= namesLock.test(text)
-  }
-
-  /** A reload begins. */
+  /** A reload begins. What kids have printed before does not explain it. */
   beginReload(): void {
-    this.#words.length = 0
-    this.#isLocked = false
+    this.#last = { ...this.#last, output: undefined }
   }
 
-  /** Why no kid could start. */
-  whyNoStart(wordsOf: (kid: number) => readonly string[], options: Options): KidError {
+  /**
+   * Why no kid could start. The error's `cause` has the kid's last lines; with `isOutputShown`, only
+   * those that the user has not seen in the log.
+   */
+  whyNoStart(options: Options, isOutputShown = false): KidError {
     const died = this.#kept[0] ?? noKid
     const slow = this.#tooSlow.size > 0 ? tooSlow(options) : undefined
-    const [sentence, ...rest] = whyNotUp(died, wordsOf(died.kid), slow)
+    const sentence = whyNotUp(died, slow)
+    const lines = (isOutputShown ? died.output?.heldLines : died.output?.recentLines) ?? []
     return new KidError(`no kid can start: ${sentence}${hintFor(sentence, options)}`, {
-      cause: rest.join('\n'),
+      cause: lines.filter((text) => !text.startsWith(whyMark)).join('\n'),
     })
   }
 
   /** Why new kids did not come up. `kid` was the one that decided. `now` says who serves. */
   whyNoReload(kid: number, now: string, options: Options): KidError {
     const slow = this.#tooSlow.has(kid) ? tooSlow(options) : undefined
-    const [sentence] = whyNotUp(this.#last, this.#words.splice(0), slow)
+    const isLocked = this.#last.output?.recentLines.some((text) => namesLock.test(text))
     const hint =
-      this.#isLocked && options.reloadStep !== 0
+      isLocked && options.reloadStep !== 0
         ? '; if the app can run only once, set reloadStep to 0, so that its old kid ends first'
         : ''
-    return new KidError(`reload failed: ${sentence}${hint}; ${now}`)
+    return new KidError(`reload failed: ${whyNotUp(this.#last, slow)}${hint}; ${now}`)
   }
 }
 
@@ -101,34 +100,25 @@ function tooSlow({ readyTimeout, serves, waitReady }: Options): string {
  */
 const lostLibrary = /: error while loading shared libraries: ([^:]+): cannot open/
 
-/** The line of an error that was not caught. */
-const isError = /^(\[?\w*Error\b|Uncaught )/
-
-/**
- * Reads the reason from a kid's last words. `slow` is set if the kid was killed because it was not up in time. Returns it in one
- * sentence, and then the rest of the words.
- */
-function whyNotUp(
-  { kid, end }: EndedKid,
-  words: readonly string[],
-  slow: string | undefined,
-): [sentence: string, ...rest: string[]] {
+/** Why a kid did not come up, in one sentence. `slow` is set if it ran into `readyTimeout`. */
+function whyNotUp({ kid, end, output }: DeadKid, slow: string | undefined): string {
   if (end.spawnError !== undefined) {
-    return [`kid ${kid} could not be spawned: ${reasonOf(end.spawnError)}`, ...words]
+    return `kid ${kid} could not be spawned: ${reasonOf(end.spawnError)}`
   }
-  const said = [...words]
-  // preforkd's own kid marks the line with the reason. In the output of other kids, the first line is usually the cause.
-  const marked = said.findIndex((text) => text.startsWith(whyMark))
-  // If an error is not caught, Node.js first prints its place and its line.
-  const thrown = /^\S+:\d+$/.test(said[0] ?? '') ? said.findIndex((text) => isError.test(text)) : -1
-  const at = marked < 0 ? thrown : marked
-  // Programs say much while they start.
-  if (slow !== undefined && at < 0) return [`kid ${kid} ${slow}`, ...said]
-  const [first] = said.splice(Math.max(0, at), 1)
-  const [, library] = lostLibrary.exec(first ?? '') ?? []
-  const sentence =
-    (library && `${library} has gone, which this Node.js needs: restart the server`) ??
-    first?.replace(whyMark, '') ??
-    `kid ${kid} ended ${describeEnd(end)} before it was up, and said nothing`
-  return [sentence, ...said]
+  const error = output?.lastError
+  if (slow !== undefined && error?.kind !== 'reported') {
+    return `kid ${kid} ${slow}${error?.kind === 'error' ? `; its last error: ${error.message}` : ''}`
+  }
+  const ended = `kid ${kid} ended ${describeEnd(end)} before it was up`
+  const lastLine = output?.recentLines.at(-1)
+  if (error === undefined) {
+    return `${ended}, and ${lastLine === undefined ? 'said nothing' : 'printed no error'}`
+  }
+  const [, library] = lostLibrary.exec(error.message) ?? []
+  if (library !== undefined) {
+    return `${library} has gone, which this Node.js needs: restart the server`
+  }
+  // Whatever a kid has printed, a signal from outside is the reason.
+  const wasKilled = end.signal === 'SIGKILL' && error.kind !== 'reported'
+  return wasKilled ? `${ended}; it last printed: ${error.message}` : error.message
 }

@@ -212,10 +212,11 @@ export class Life {
     const noneStarted = parent?.state.pool.everUp === false && parent.state.ending.gaveUp
     // A kid may have said why, by its exit code. Then that is the reason, even if the others have died too.
     if (noneStarted && this.#failure === undefined) {
-      const wordsOf = (kid: number) =>
-        parent.actions.processOf(kid)?.output.kept?.map(({ text }) => text) ?? []
+      const { log, logger } = this.announcer
+      const isOutputShown =
+        !log.isElsewhere && this.options.log === undefined && logger.isLevelEnabled('info')
       const refusal = this.attached.map((each) => each.refusal).find((each) => each !== undefined)
-      this.ready.settle(refusal ?? this.deaths.whyNoStart(wordsOf, this.options))
+      this.ready.settle(refusal ?? this.deaths.whyNoStart(this.options, isOutputShown))
       return
     }
     this.ready.settle()

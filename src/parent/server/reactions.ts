@@ -202,15 +202,13 @@ export function reactionsOf(
       for (const each of attached) each.ended?.(kid, end)
       if (end.left?.lives !== undefined)
         life.survivors.set(`process ${pid} (kid ${kid})`, end.left.lives)
-      for (const each of deaths.note({ kid, pid, end, label }, wasUp))
+      const output = life.parent?.actions.processOf(kid)?.output
+      for (const each of deaths.note({ kid, pid, end, label, output }, wasUp))
         announcer.write(endLine(each))
       announcer.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
-    output: (kid, line) => {
-      const isUp = (life.parent?.state.kids.get(kid)?.slots ?? 0) > 0
-      if (reloads.changes.isAsked('reload')) deaths.onOutput(line.text, isUp)
-      announcer.write(outputLine(kid, line, life.options.name))
-    },
+    output: (kid, line) =>
+      announcer.write(outputLine(kid, line, life.options.name, announcer.log.hasColors)),
     paused: (pause) => announcer.write(pauseLine(pause)),
     round: () => announcer.emit('round'),
   }

@@ -208,7 +208,7 @@ class Spawned {
   readonly pid: number
   readonly bornAt: number
   readonly pipes: KidPipes
-  readonly output = { kept: [], release: () => {} }
+  readonly output = { release: () => {} }
   readonly starvation: Pick<KidProcess['starvation'], 'next' | 'isStopped'>
   readonly #on: KidEvents
   readonly #kernel: Kernel

@@ -146,7 +146,7 @@ const lines: readonly BuiltRow[] = [
       bed.figures['a client beside four floods of output'] = await usualTime(server)
       const { counters } = await server.status()
       assert.deepEqual(counters.kills, {}, 'no kid is killed for waiting to write')
-      await server.logged(/^\(left out \d+ more lines within a second\)$/)
+      await server.logged(/^a$/)
     },
   },
   {

@@ -173,11 +173,11 @@ test('lines that nobody has time to write are dropped beyond a limit', async (t)
   const path = join(t.testdir(), 'l.log')
   const file = openLogFile(path)
   const line = `${'x'.repeat(99_999)}\n`
-  // The first is being written at once; ten wait.
-  for (let i = 0; i < 20; i++) file.write(line)
+  // The first is being written at once; 83 fit into 8 MiB.
+  for (let i = 0; i < 93; i++) file.write(line)
   t.equal(file.dropped, 9)
   await file.close()
-  t.equal(statSync(path).size, 11 * line.length)
+  t.equal(statSync(path).size, 84 * line.length)
 })
 
 test('when the disk has room again the log goes on, with a line that says what was lost', {

@@ -3,9 +3,18 @@
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
+import type { OutputSummary } from '../../../src/parent/kids/kid-output.js'
+import { LastErrorFinder } from '../../../src/parent/kids/last-error.js'
 import { EarlyDeaths } from '../../../src/parent/server/early-deaths.js'
 
 const options = parseOptions({ handler: 'h.js' })
+
+/** The output of a kid that has written these lines to stderr. */
+function outputOf(...lines: string[]): OutputSummary {
+  const finder = new LastErrorFinder()
+  for (const text of lines) finder.add({ stream: 'stderr', text }, 0)
+  return { lastError: finder.error, recentLines: lines, heldLines: [] }
+}
 
 /** What the log says of a reload whose kid says these lines and ends with code 127. */
 function whyNoReload(...lines: string[]): string {
@@ -16,8 +25,8 @@ function whyNoReloadWith(options: Options, lines: string[]): string {
   const deaths = new EarlyDeaths()
   deaths.onUp()
   deaths.beginReload()
-  for (const line of lines) deaths.onOutput(line)
-  deaths.note({ kid: 7, pid: 70, end: { code: 127, signal: null } }, false)
+  const output = outputOf(...lines)
+  deaths.note({ kid: 7, pid: 70, end: { code: 127, signal: null }, output }, false)
   return deaths.whyNoReload(7, 'generation 1 goes on', options).message
 }
 
@@ -40,12 +49,10 @@ test('the reason of a kid that cannot start is said in one sentence', async (t) 
 
 test('a reload is not explained by a kid of the one before, which had another that came up', async (t) => {
   const deaths = new EarlyDeaths()
-  for (const file of ['/a.js', '/b.js']) {
-    deaths.beginReload()
-    deaths.onOutput(`preforkd kid: handler ${file} does not exist`)
-  }
-  deaths.note({ kid: 8, pid: 80, end: { code: 1, signal: null } }, false)
-  t.match(deaths.whyNoReload(8, '', options).message, 'handler /b.js does not exist')
+  const output = outputOf('preforkd kid: handler /a.js does not exist')
+  deaths.note({ kid: 7, pid: 70, end: { code: 1, signal: null }, output }, false)
+  deaths.beginReload()
+  t.notMatch(deaths.whyNoReload(8, '', options).message, '/a.js')
 })
 
 test('a kid that finds a lock is told of reloadStep, unless that is set', async (t) => {
@@ -64,8 +71,10 @@ test('a kid that finds a lock is told of reloadStep, unless that is set', async 
 
 test('a module that listens itself is told that its own server has the address', async (t) => {
   const error = 'Error: listen EADDRINUSE: address already in use :::8100'
+  const deaths = new EarlyDeaths()
+  deaths.note({ kid: 1, pid: 10, end: { code: 1, signal: null }, output: outputOf(error) }, false)
   const whyNoStart = (listen: number) =>
-    new EarlyDeaths().whyNoStart(() => [error], parseOptions({ handler: 'h.js', listen })).message
+    deaths.whyNoStart(parseOptions({ handler: 'h.js', listen })).message
   t.match(whyNoStart(8100), /, and preforkd itself has it: leave listen\(\) to preforkd/)
   t.equal(whyNoStart(8101), `no kid can start: ${error}`)
 })

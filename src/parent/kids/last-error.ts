@@ -1,0 +1,94 @@
+/** Finds the last error that an app has thrown or printed, in the lines of its output. Pure. */
+
+import { whyMark } from '../../protocol/kid-settings.js'
+import { sanitizeLine } from './sanitize.js'
+
+/** An error in a kid's output. */
+export interface AppError {
+  /** One sanitized line of limited length. */
+  readonly message: string
+  /**
+   * - `reported`: preforkd's own kid has explained why it cannot start;
+   * - `error`: the line reads like an error;
+   * - `guess`: any other line on stderr, or a complaint on stdout.
+   */
+  readonly kind: 'reported' | 'error' | 'guess'
+  /** When it was read, on the clock of `performance.now()`. */
+  readonly at: number
+}
+
+/** One line of output, sanitized and without colors. */
+interface Line {
+  readonly stream: 'stdout' | 'stderr'
+  readonly text: string
+}
+
+const maxMessageLength = 1_000
+/** For this long an error is not replaced by a guess, such as "shutting down". */
+const followUpMs = 1_000
+
+/** What follows an error and is none: stack frames, inspected objects, Node's footer and warnings. */
+const detail =
+  /^(\s|[\]})]+[,;]?$|\d+: 0x|Node\.js v\d|\(node:\d+\) |\(Use `node |Debugger |For help, see: )/
+/** Node.js underlines the source line of an uncaught exception, and prints the error next. */
+const underline = /^\s*\^+$/
+/** The name of an error class with its message, or the level of a text logger. */
+const errorLabel =
+  /(Error|Exception)( \[\w+\])?:|\b(ERROR|FATAL)\b|(^|[\s[])([Ee]rror|[Ff]atal|panic)[:\]]|^Uncaught /
+const complaint =
+  /(error|exception)\b|\b(fatal|fail(ed|ure|s)?|cannot|can't|could not|couldn't|unable|refused|denied|missing|invalid|required|must|timed out|not (found|set|defined))\b/i
+const errorLevels = /^([56]0|err|error|fatal|crit|critical|alert|emerg)$/i
+/** Only a record that passes this is parsed, because most lines of a busy app are no errors. */
+const errorLevelField = /"level": ?"?([56]0|err|fatal|crit|alert|emerg)/i
+
+export class LastErrorFinder {
+  /** Undefined if nothing looked like an error so far. */
+  error: AppError | undefined
+  #followsUnderline = false
+
+  add(line: Line, now: number): void {
+    if (this.error?.kind === 'reported') return
+    const found = this.#classify(line)
+    if (found === undefined) return
+    const isFollowUp =
+      found.kind === 'guess' && this.error?.kind === 'error' && now - this.error.at < followUpMs
+    if (isFollowUp) return
+    this.error = { kind: found.kind, message: shorten(found.message), at: now }
+  }
+
+  #classify({ stream, text }: Line): Omit<AppError, 'at'> | undefined {
+    const isStderr = stream === 'stderr'
+    if (isStderr && text.startsWith(whyMark)) {
+      return { kind: 'reported', message: text.slice(whyMark.length) }
+    }
+    if (text.startsWith('{"') && text.includes('"level":')) {
+      const message = errorLevelField.test(text) ? errorInRecord(text) : undefined
+      return message === undefined ? undefined : { kind: 'error', message }
+    }
+    const start = text.slice(0, maxMessageLength)
+    const isUncaught = isStderr && this.#followsUnderline
+    if (isStderr) this.#followsUnderline = underline.test(text)
+    if (detail.test(start) || underline.test(start)) return undefined
+    if (isUncaught || errorLabel.test(start)) return { kind: 'error', message: text }
+    if (complaint.test(start)) return { kind: isStderr ? 'error' : 'guess', message: text }
+    return isStderr ? { kind: 'guess', message: text } : undefined
+  }
+}
+
+/** The message of a JSON record of pino, bunyan or winston, if its level is error or above. */
+function errorInRecord(text: string): string | undefined {
+  try {
+    const { level, msg, message, err, error } = JSON.parse(text)
+    if (!errorLevels.test(String(level))) return undefined
+    const parts = [msg ?? message, (err ?? error)?.message]
+      .filter((part): part is string => typeof part === 'string' && part !== '')
+      .map((part) => sanitizeLine(part.trim().split('\n', 1)[0] ?? '', 'strip'))
+    return [...new Set(parts)].join(': ') || text
+  } catch {
+    return text
+  }
+}
+
+function shorten(message: string): string {
+  return message.length > maxMessageLength ? `${message.slice(0, maxMessageLength)}...` : message
+}

@@ -1,0 +1,50 @@
+/** Makes text from a kid or a client safe to show on a terminal and in the log. */
+
+/** An ANSI SGR sequence: it sets colors and styles, and cannot move the cursor. */
+const color = String.raw`\x1b\[[\d;:]{0,64}m`
+/** The flags of England, Scotland and Wales are spelled with otherwise invisible tag characters. */
+const flagEmoji = String.raw`\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f}`
+/**
+ * Format characters that ordinary text and emoji need: tab, soft hyphen, joiners, variation
+ * selectors, the direction marks that `Intl` writes, and Arabic and Syriac number signs.
+ */
+const printable = String.raw`[\t\xad\u034f\u200c-\u200f\u061c\u0600-\u0605\u06dd\u070f\u08e2\p{VS}]`
+const invisible = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`
+
+const unseen = new RegExp(`(${flagEmoji})|(?!${printable})${invisible}`, 'gu')
+const colorOrUnseen = new RegExp(`(${color})|${unseen.source}`, 'gu')
+
+/** Escaping costs the parent 0.2 us a character. Only binary data has more in a line. */
+const maxEscapes = 16_384
+
+/**
+ * Writes control characters, bidirectional overrides and other invisible characters as \xNN or
+ * \u{NNNN}. Otherwise a kid could control the terminal of a person who reads the log, or show that
+ * person another line than the one that it wrote.
+ */
+export function escapeUnseen(text: string): string {
+  return text.replace(unseen, (match, flag?: string) => flag ?? escapeCharacter(match))
+}
+
+/** Like `escapeUnseen`, but keeps or strips colors, and cuts a line of binary data short. */
+export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
+  let result = ''
+  let from = 0
+  let escapes = 0
+  colorOrUnseen.lastIndex = 0
+  for (let found = colorOrUnseen.exec(line); found !== null; found = colorOrUnseen.exec(line)) {
+    const [match, sequence, flag] = found
+    result += line.slice(from, found.index)
+    from = found.index + match.length
+    if (sequence !== undefined) result += colors === 'keep' ? sequence : ''
+    else if (flag !== undefined) result += flag
+    else if (++escapes <= maxEscapes) result += escapeCharacter(match)
+    else return `${result} (cut: ${Buffer.byteLength(line.slice(found.index))} more bytes)`
+  }
+  return result + line.slice(from)
+}
+
+function escapeCharacter(character: string): string {
+  const code = (character.codePointAt(0) ?? 0).toString(16)
+  return code.length > 2 ? `\\u{${code}}` : `\\x${code.padStart(2, '0')}`
+}
