@@ -59,6 +59,8 @@ export type Event =
   | { type: 'ask'; kid: KidNumber }
   /** Another reload waits for this one. So a program that takes as long as it likes to start has had its time. */
   | { type: 'hurry' }
+  /** A reload has failed, and new kids of the old generation would load its code too. */
+  | { type: 'freeze' }
   /** One kid more, or one less. */
   | { type: 'resize'; by: 1 | -1 }
   /** Let all kids go, and keep the listeners for a later reload. */

@@ -20,6 +20,7 @@ import { newAttempt, rest, retryLater, unwatch } from './listeners/resting.js'
 import { shareOut } from './orders/choose.js'
 import { giveOrder, takeBackOrder, unansweredOf } from './orders/orders.js'
 import { aheadFor, orderAhead } from './orders/standing-orders.js'
+import { freeze, isFrozen } from './pool/freeze.js'
 import { resize, sizeAndShed } from './pool/sizing.js'
 import { kidOf, listenerOf, mayAsk, type State, wantsDepth } from './scoreboard.js'
 import { onStatus } from './statuses.js'
@@ -101,7 +102,7 @@ const reactions: {
   crowded: endOldest,
   recycle({ state }, { kid: number, reason = 'asked' }) {
     const kid = state.kids.get(number)
-    if (kid !== undefined && !isGoing(kid)) replaceSoon(kid, reason)
+    if (kid !== undefined && !isGoing(kid) && !isFrozen(state)) replaceSoon(kid, reason)
   },
   kill(step, { kid: number }) {
     const kid = step.state.kids.get(number)
@@ -116,6 +117,7 @@ const reactions: {
     if (kid !== undefined && mayAsk(kid)) askForReport(effects, kid)
   },
   hurry,
+  freeze,
   resize: (step, { by }) => resize(step, by),
   park,
   handOver,

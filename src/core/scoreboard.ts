@@ -62,6 +62,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       memory: undefined as Memory | undefined,
       /** Whether it was reported that it does. */
       saidShort: false,
+      /** While a kid with a lower number is up, the pool is frozen. Belongs to freeze.ts. */
+      frozenBefore: 0 as KidNumber,
     },
     /** Overload: connections wait, and no kid can accept them. Belongs to overload.ts. */
     overload: {

@@ -13,6 +13,7 @@ import { noteOverload, shedBurst, waitedTooLong } from '../listeners/overload.js
 import { type State, wantsDepth } from '../scoreboard.js'
 import { census, type Step, wake } from '../step.js'
 import { giveUp } from '../stopping.js'
+import { isFrozen } from './freeze.js'
 import { moreKidsNow, mostKids } from './memory.js'
 import { hasTriedAll, mustWait } from './pace.js'
 import { succeedsInPlace } from './places.js'
@@ -79,6 +80,7 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
     if (state.kids.size === 0) giveUp(step, depths)
     return false
   }
+  if (isFrozen(state)) return false
   const { kept } = census(step)
   noteIdle(lull, kept.idle, now)
   const isNewSecond = now >= rhythm.ends
