@@ -7,6 +7,8 @@ export const long = [
   'test/explore/further.test.ts',
   // Keeps all cores busy.
   'test/kid/kernel/loop/delays.test.ts',
+  // Waits for the timeout of lingering.
+  'test/process/overload-reply.test.ts',
   // Public HTTP probes, and rows of the fault matrix.
   'test/conformance/corpus.test.ts',
   'test/conformance/generated.test.ts',

@@ -1,6 +1,7 @@
 /** What a client gets in place of the app's answer: 400 for a fault in its request, 408 if it is slow, 503 if there is no slot. */
 
 import type { Socket } from 'node:net'
+import { retryAfterSeconds } from '../../protocol/retry-after.js'
 
 /** What the parser of Node.js makes for a fault that it finds itself. */
 export function parseError(code: string, reason: string): Error {
@@ -19,7 +20,7 @@ export function timeoutError(): Error {
 export function refuseBusy(socket: Socket): void {
   const date = new Date().toUTCString()
   socket.write(
-    `HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\nDate: ${date}\r\n\r\n`,
+    `HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\nDate: ${date}\r\nRetry-After: ${retryAfterSeconds}\r\n\r\n`,
   )
   socket.destroySoon()
 }

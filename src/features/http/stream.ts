@@ -5,6 +5,7 @@ import type { ServerResponse } from 'node:http'
 import type { ServerHttp2Stream } from 'node:http2'
 import type { Slot, Work } from '../../kid/kernel/contract.js'
 import { begunAfter } from '../../kid/kernel/handler/request-time.js'
+import { retryAfterSeconds } from '../../protocol/retry-after.js'
 import { Abandoned, whenOver } from './abandoned.js'
 import type { HttpLimits } from './limits/limits.js'
 import { SendLimit } from './limits/send-limit.js'
@@ -140,7 +141,8 @@ export class Http2Request implements Work {
       stream.close(internalError)
       return
     }
-    stream.respond({ ':status': status }, { endStream: true })
+    const retry = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
+    stream.respond({ ':status': status, ...retry }, { endStream: true })
     // The client need not send the rest.
     stream.close()
   }

@@ -19,6 +19,7 @@ const reply: Kind<string, string> = {
   placeholder: 'TEXT',
   read(given, called) {
     if (typeof given !== 'string') return refuse(called, 'text', given)
+    if (given.toLowerCase() === 'http') return 'http'
     const length = Buffer.byteLength(given)
     if (length >= 1 && length <= MAX_REPLY) return given
     throw new UsageError(`${called} must be from 1 to ${MAX_REPLY} bytes long, not ${length}`)
@@ -96,7 +97,8 @@ export const acceptingRows = {
   overloadReply: {
     kind: reply,
     usually: 'nothing',
-    meaning: 'Written to a connection before it is shed.',
+    meaning:
+      'What a connection gets before it is shed: `http` for a 503 with Retry-After, or any other text.',
     readers: ['parent'],
     excludedBy: [notOfServers],
   },

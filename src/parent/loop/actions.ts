@@ -8,6 +8,7 @@ import { type Command, formatCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEnd, KidEvents, KidProcess } from '../kids/kid-process.js'
 import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
+import { LingeringClose } from './lingering-close.js'
 import type { ParentEvents } from './parent-events.js'
 import type { Wanted, World } from './world.js'
 
@@ -54,6 +55,8 @@ export class Actions {
   #killed = 0
   /** Settles when all output of dead kids has been read. */
   lastWords: Promise<void> = Promise.resolve()
+  /** Connections that were shed with a reply, and that their clients have not closed yet. */
+  readonly lingering = new LingeringClose()
 
   constructor(parent: Commander, on: ParentEvents, world: World) {
     this.#parent = parent
@@ -116,7 +119,8 @@ export class Actions {
     },
     turnAway: ({ listener, count }) => {
       const { overloadReply } = this.#parent
-      const reply = overloadReply === undefined ? undefined : Buffer.from(overloadReply)
+      const reply =
+        overloadReply === undefined ? undefined : { overloadReply, lingering: this.lingering }
       const result = this.#world.shed(this.#listenerOf(listener), count, reply)
       this.#parent.tell({ type: 'shed', listener, ...result })
     },

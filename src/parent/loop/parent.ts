@@ -196,6 +196,7 @@ export class Parent extends Rounds {
   protected override end(): void {
     super.end()
     clearInterval(this.#everySecond)
+    this.actions.lingering.closeAll()
     closeKidFiles(this.files)
   }
 }

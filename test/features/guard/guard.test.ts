@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { Guard } from '../../../src/features/guard/guard.js'
 import { lookAt, mend } from '../../../src/features/guard/system/mending.js'
+import { LingeringClose } from '../../../src/parent/loop/lingering-close.js'
 import { shed } from '../../../src/parent/loop/shedding.js'
 import { binding } from '../../../src/system/binding.js'
 import {
@@ -185,7 +186,9 @@ t.test(
     binding.connectTcp(client, '127.0.0.1', portOf(listener))
     await until(() => waiting(listener) > 0, 'it to wait')
     // More than the client's kernel takes while nobody reads. Broken, this waits for an hour.
-    t.strictSame(shed(listener, 1, Buffer.alloc(1 << 20)), { count: 1 })
+    const reply = { overloadReply: 'x'.repeat(1 << 20), lingering: new LingeringClose() }
+    t.strictSame(shed(listener, 1, reply), { count: 1 })
+    reply.lingering.closeAll()
     close(client)
   },
 )

@@ -88,6 +88,9 @@ export class ConnectionSocket extends Socket {
     this.removeAllListeners('data')
     this.removeAllListeners('readable')
     this.resume()
+    // A parser whose request body nobody reads has stopped the handle. The stream does not know
+    // that, and would wait for its pending read for ever.
+    if (!this.clientHasEnded) this._read(0)
   }
 
   // Streams of Node.js pass a second argument, a callback that is not documented.

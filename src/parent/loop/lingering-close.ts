@@ -1,0 +1,122 @@
+/**
+ * Sends `overloadReply` to connections that are shed, and closes them without a reset. Closing a
+ * socket with unread bytes resets it, and so do bytes that arrive later; the client may then lose
+ * the reply. So the parent discards what still comes until the client closes, within limits.
+ */
+
+import { SystemError } from '../../errors.js'
+import { closeAccepted, mayGiveMore, read, shutdownWrite, write } from '../../system/descriptors.js'
+import { descriptorLimit } from '../../system/processes/limits.js'
+import { Watch } from '../../system/watch.js'
+import { maxFirstBytes, replyTo } from './shed-reply.js'
+
+/** The same two limits as for lingering in kids. The time counts from the accept. */
+const lingerTimeoutMs = 2_000
+const maxLingerBytes = 16 * 1024 * 1024
+/** One more connection closes the oldest. */
+const maxLingering = 512
+/** The other descriptors of the parent are for its kids. */
+const maxShareOfDescriptors = 1 / 8
+
+const discarded = Buffer.allocUnsafe(65_536)
+
+interface Connection {
+  readonly fd: number
+  readonly overloadReply: string
+  readonly deadline: number
+  /** The client's first bytes; undefined once it has its reply. */
+  firstBytes: string | undefined
+  bytesRead: number
+  watch: Watch | undefined
+}
+
+export class LingeringClose {
+  /** All have the same timeout, so the first is the next to expire, and one timer is enough. */
+  readonly #connections = new Set<Connection>()
+  #timer: NodeJS.Timeout | undefined
+
+  /** Takes over a connection that was just accepted. */
+  add(fd: number, overloadReply: string): void {
+    const connection: Connection = {
+      fd,
+      overloadReply,
+      deadline: performance.now() + lingerTimeoutMs,
+      firstBytes: '',
+      bytesRead: 0,
+      watch: undefined,
+    }
+    if (!readAndReply(connection) || !this.#watch(connection)) {
+      this.#close(connection)
+      return
+    }
+    this.#connections.add(connection)
+    this.#timer ??= setTimeout(() => this.#expire(), lingerTimeoutMs).unref()
+    const limit = Math.min(maxLingering, maxShareOfDescriptors * descriptorLimit())
+    const [oldest] = this.#connections
+    if (oldest !== undefined && this.#connections.size > limit) this.#closeEarly(oldest)
+  }
+
+  closeAll(): void {
+    for (const connection of this.#connections) this.#closeEarly(connection)
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+
+  /** Returns false if the system has no room for another watch. */
+  #watch(connection: Connection): boolean {
+    try {
+      connection.watch = new Watch(connection.fd, (status) => {
+        if (status < 0 || !readAndReply(connection)) this.#close(connection)
+      })
+      connection.watch.unref().start()
+      return true
+    } catch (error) {
+      if (error instanceof SystemError) return false
+      throw error
+    }
+  }
+
+  #expire(): void {
+    this.#timer = undefined
+    const now = performance.now()
+    for (const connection of this.#connections) {
+      if (connection.deadline > now) {
+        this.#timer = setTimeout(() => this.#expire(), connection.deadline - now).unref()
+        return
+      }
+      this.#closeEarly(connection)
+    }
+  }
+
+  /** The request may have come since the last poll. */
+  #closeEarly(connection: Connection): void {
+    readAndReply(connection)
+    this.#close(connection)
+  }
+
+  #close(connection: Connection): void {
+    this.#connections.delete(connection)
+    connection.watch?.close()
+    closeAccepted(connection.fd)
+  }
+}
+
+/** Reads once, and sends the reply if it is due. Returns whether to wait for more. Never blocks. */
+function readAndReply(connection: Connection): boolean {
+  const { fd, overloadReply, firstBytes } = connection
+  const result = read(fd, discarded)
+  const length = Math.max(0, result)
+  connection.bytesRead += length
+  if (firstBytes !== undefined) {
+    const received = firstBytes + discarded.toString('latin1', 0, Math.min(length, maxFirstBytes))
+    const reply = replyTo(overloadReply, received)
+    connection.firstBytes = reply === undefined ? received : undefined
+    if (reply !== undefined) {
+      // At most 4 KiB, which fits any empty send buffer. If the client has gone, both calls fail,
+      // and so does the next read.
+      write(fd, Buffer.from(reply))
+      shutdownWrite(fd)
+    }
+  }
+  return result > 0 ? connection.bytesRead < maxLingerBytes : mayGiveMore(result)
+}

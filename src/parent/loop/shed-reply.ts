@@ -1,0 +1,56 @@
+/** Decides what a connection that is shed gets, from `overloadReply` and its first bytes. Pure. */
+
+import { retryAfterSeconds } from '../../protocol/retry-after.js'
+
+/** The text to send, which may be empty; or undefined if more of the client's bytes are needed. */
+export type Reply = string | undefined
+
+/** A request line that is longer than this is taken for HTTP without waiting for its end. */
+const maxRequestLineBytes = 1_024
+/** Room for a PROXY header of 4,096 bytes and the request line. After that, the reply is decided. */
+export const maxFirstBytes = 4_096 + maxRequestLineBytes
+
+/** Without a body, so that it also answers HEAD. */
+const rest = `503 Service Unavailable\r\nRetry-After: ${retryAfterSeconds}\r\nContent-Length: 0\r\n`
+const httpReply = `HTTP/1.1 ${rest}Connection: close\r\n\r\n`
+const scgiReply = `Status: ${rest}\r\n`
+
+const proxyV2Signature = '\r\n\r\n\0\r\nQUIT\n'
+const scgiFirstHeader = 'CONTENT_LENGTH\0'
+
+/**
+ * `received` is what the client has sent so far, in latin1. With 'http' the reply waits for the
+ * request, for two reasons. Clients treat a response before their request as a protocol error. And
+ * the parent does not know what a program speaks: one that uses https.createServer has the same
+ * kind of listener as any other, and plain text would look like a broken certificate setup.
+ */
+export function replyTo(overloadReply: string, received: string): Reply {
+  if (overloadReply !== 'http') return overloadReply
+  const request = skipProxyHeader(received)?.slice(0, maxRequestLineBytes)
+  const reply = request === undefined ? undefined : replyToRequest(request)
+  return reply ?? (received.length >= maxFirstBytes ? '' : undefined)
+}
+
+function replyToRequest(request: string): Reply {
+  const [, headers] = /^\d{1,9}:(.*)/s.exec(request) ?? []
+  if (headers !== undefined) {
+    if (headers.startsWith(scgiFirstHeader)) return scgiReply
+    return scgiFirstHeader.startsWith(headers) ? undefined : ''
+  }
+  if (/^[A-Z-]+ \S+ HTTP\/1\.\d\r?\n/.test(request)) return httpReply
+  const [incomplete, target] = /^(?:\d{0,9}|[A-Z-]+( [^\n]*)?)$/.exec(request) ?? []
+  if (incomplete === undefined) return ''
+  return target !== undefined && request.length >= maxRequestLineBytes ? httpReply : undefined
+}
+
+/** What follows a header of the PROXY protocol, if there is one. Undefined while it is incomplete. */
+function skipProxyHeader(received: string): string | undefined {
+  if (received.startsWith('PROXY ')) {
+    const end = received.indexOf('\n')
+    return end < 0 ? undefined : received.slice(end + 1)
+  }
+  if (!proxyV2Signature.startsWith(received.slice(0, proxyV2Signature.length))) return received
+  if (received.length < 16) return undefined
+  const length = 16 + 256 * received.charCodeAt(14) + received.charCodeAt(15)
+  return received.length < length ? undefined : received.slice(length)
+}

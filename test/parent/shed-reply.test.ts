@@ -1,0 +1,50 @@
+/** What a connection that is shed gets, by its first bytes. */
+
+import { test } from 'tap'
+import { maxFirstBytes, replyTo } from '../../src/parent/loop/shed-reply.js'
+
+const http =
+  'HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'
+const scgi = 'Status: 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n'
+
+const firstBytes: readonly (readonly [what: string, sent: string, reply: string])[] = [
+  ['GET', 'GET /a?b=c HTTP/1.1\r\n', http],
+  ['HTTP/1.0 with a bare LF', 'HEAD / HTTP/1.0\n', http],
+  ['a method with a hyphen', 'M-SEARCH * HTTP/1.1\r\n', http],
+  ['a long URL', `GET /${'x'.repeat(1_019)}`, http],
+  ['SCGI', '70:CONTENT_LENGTH\0', scgi],
+  ['another netstring', '5:h', ''],
+  ['TLS', '\x16', ''],
+  ['HTTP/2', 'PRI * HTTP/2.0\r\n', ''],
+  ['SMTP', 'EHLO localhost\r\n', ''],
+  ['Redis', '*', ''],
+]
+const proxyHeaders = {
+  'no PROXY header': '',
+  'PROXY version 1': 'PROXY TCP4 127.0.0.1 127.0.0.1 1 2\r\n',
+  'PROXY version 2': `\r\n\r\n\0\r\nQUIT\n\x21\x11\x01\x02${'\n'.repeat(258)}`,
+}
+
+void test("overloadReply 'http': the reply is decided by the last byte that it needs", async (t) => {
+  for (const [name, header] of Object.entries(proxyHeaders)) {
+    for (const [what, sent, reply] of firstBytes) {
+      const all = header + sent
+      const early = [...all].findIndex((_, at) => replyTo('http', all.slice(0, at)) !== undefined)
+      t.strictSame(
+        [early, replyTo('http', all), replyTo('http', `${all}more\r\n`)],
+        [-1, reply, reply],
+        `${what}, ${name}`,
+      )
+    }
+  }
+})
+
+void test("overloadReply 'http': a client that never gets to a request gets no reply", async (t) => {
+  for (const start of ['', 'PROXY ', '\r\n\r\n\0\r\nQUIT\n\x21\x11\xff\xff']) {
+    t.equal(replyTo('http', start + 'A'.repeat(maxFirstBytes)), '', JSON.stringify(start))
+  }
+})
+
+void test('overloadReply: any other text is sent at once, whatever the client speaks', async (t) => {
+  t.strictSame([replyTo('busy\n', ''), replyTo('busy\n', '\x16')], ['busy\n', 'busy\n'])
+})

@@ -1,0 +1,105 @@
+/** `overloadReply` as real clients get it: a 503 and no reset, and the limits of lingering. */
+
+import { once } from 'node:events'
+import { Agent, type IncomingMessage, request } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Test } from 'tap'
+import { Client, connectTo, placeOf, portOf } from '../clients/tcp.js'
+import { descriptorsOf, until } from '../harness/processes.js'
+import { handler, type Served, withServer } from '../harness/served.js'
+import { holding, httpApp } from './usual.js'
+
+const mayLog = [/^shed \d+ connections?, /, /^overload /]
+const full = { ...handler('holds'), kids: 1, overload: 'abrupt', mayLog } as const
+const busy = { status: 503, retryAfter: '1' }
+const upload = Buffer.alloc(4_000_000)
+
+/** Settles when the request is over, with its response or its error. */
+async function ask(served: Served, method: string, body?: Buffer, agent: Agent | false = false) {
+  const sent = request({ host: '127.0.0.1', port: portOf(served), method, agent }).end(body)
+  const result: { status?: number | undefined; retryAfter?: string | undefined; error?: string } =
+    {}
+  sent.on('error', ({ message }) => Object.assign(result, { error: message }))
+  sent.on('response', ({ statusCode, headers }: IncomingMessage) => {
+    Object.assign(result, { status: statusCode, retryAfter: headers['retry-after'] })
+  })
+  sent.on('response', (response) => response.resume())
+  await new Promise((resolve) => sent.on('close', resolve))
+  return result
+}
+
+/** A client that does not close its side when the server does. */
+function halfOpenClient(t: Test, served: Served): Socket {
+  const socket = connectTo(placeOf(served), { allowHalfOpen: true })
+  t.teardown(() => socket.destroy())
+  return socket
+}
+
+withServer(
+  "overloadReply 'http': clients get 503 with Retry-After, also while they upload",
+  { ...full, overloadReply: 'http' },
+  async (t, served) => {
+    await holding(served, 1)
+    for (const method of ['GET', 'HEAD']) t.strictSame(await ask(served, method), busy, method)
+    const uploads = await Promise.all([1, 2, 3, 4].map(() => ask(served, 'POST', upload)))
+    t.strictSame(uploads, Array(4).fill(busy), 'POST')
+
+    const late = served.client()
+    await served.counts(t, { shed: 7 })
+    late.say('GET / HTTP/1.1\r\n\r\n')
+    t.match(await late.outcome, { result: 'ok', text: /^HTTP\/1.1 503 / }, 'a late request')
+
+    const secure = new Client({ ...placeOf(served), secure: true })
+    const [error] = await once(secure.socket, 'error')
+    t.match(error.message, /disconnected before secure TLS/, 'TLS sees a close, not plain text')
+    await secure.outcome
+  },
+)
+
+withServer(
+  'overloadReply with a text: a client that sends before it reads is not reset',
+  { ...full, overloadReply: 'busy\n' },
+  async (t, served) => {
+    await holding(served, 1)
+    const socket = halfOpenClient(t, served)
+    await served.counts(t, { shed: 1 })
+    await new Promise((resolve) => socket.end(upload, () => resolve(undefined)))
+    t.equal(Buffer.concat(await socket.toArray()).toString(), 'busy\n')
+  },
+)
+
+withServer(
+  "overloadReply 'http': at most 512 connections linger, for a limited time and not after a stop",
+  { ...full, overloadReply: 'http' },
+  async (t, served) => {
+    await holding(served, 1)
+    const before = descriptorsOf().length
+    const clients = Array.from({ length: 540 }, () => served.client())
+    await served.counts(t, { shed: 540 })
+    // Clients and parent share this process.
+    const open = clients.filter(({ socket }) => !socket.destroyed).length
+    t.ok(descriptorsOf().length - before - open <= 512, 'the descriptors are limited')
+    const outcomes = await Promise.all(clients.map(({ outcome }) => outcome))
+    t.strictSame([...new Set(outcomes.map(({ result }) => result))], ['closed'])
+    await until(() => descriptorsOf().length <= before, 'the descriptors to be closed')
+
+    const last = served.client()
+    await served.counts(t, { shed: 541 })
+    await served.server.stop({ graceful: false })
+    t.match(await last.outcome, { result: 'closed' })
+  },
+)
+
+withServer(
+  'shedAfter: an upload on a kept-alive connection gets 503 with Retry-After from its kid',
+  { ...httpApp('does-as-told'), slots: 1, shedAfter: 100, overloadReply: 'http', mayLog },
+  async (t, served) => {
+    const agent = new Agent({ keepAlive: true })
+    t.match(await ask(served, 'GET', undefined, agent), { status: 200 })
+    await served.until(() => served.server.status().kids[0]?.parked === 1)
+    served.client({ send: 'GET /wait HTTP/1.1\r\nHost: a\r\n\r\n' })
+    await served.until(() => served.server.status().kids[0]?.held === 1)
+    t.strictSame(await ask(served, 'POST', upload, agent), busy)
+    agent.destroy()
+  },
+)
