@@ -24,8 +24,8 @@ export type Event =
   | { type: 'unsent'; kid: KidNumber; why: 'full' | 'gone'; seq?: number }
   /** The machine had no core for a kid, for so many milliseconds since this was last told. Asked before a kid is blamed. */
   | { type: 'starved'; kid: KidNumber; time: number }
-  /** Somebody has stopped a kid, or may do so at any time: a debugger. Asked while it owes the answer to a ping. */
-  | { type: 'stopped'; kid: KidNumber }
+  /** Somebody has stopped a kid, or may do so at any time: a debugger. Asked while it owes an answer. */
+  | { type: 'stopped'; kid: KidNumber; bySignal?: boolean }
   /** Somebody wants to know which kids hang now, and not only at the next look. */
   | { type: 'rollCall' }
   /** Somebody who runs the server looks into a kid, which stops it for a while; or has ended that. It may have gone meanwhile. */

@@ -12,6 +12,7 @@ import type { Kid } from './kids/kid-record.js'
 import { isGoing, stateOf } from './kids/kid-states.js'
 import { buryKid, endOldest, killKid, partWith } from './kids/leaving.js'
 import { replaceSoon } from './kids/recycling.js'
+import { onStopped } from './kids/stopped.js'
 import { switchOver } from './kids/switching.js'
 import type { ListenerState } from './listeners/listener-record.js'
 import { onMeddled } from './listeners/meddling.js'
@@ -78,10 +79,7 @@ const reactions: {
   awake: (step) => lookAtLoops(step),
   rollCall: (step) => lookAtLoops(step, true),
   starved: ({ state, now }, { kid, time }) => starve(state, kidOf(state, kid), time, now),
-  stopped({ state, now }, { kid }) {
-    const { ping } = kidOf(state, kid)
-    if (ping !== undefined) ping.since = now
-  },
+  stopped: (step, { kid, bySignal }) => onStopped(step, kidOf(step.state, kid), !bySignal),
   inspected(step, { kid: number, on }) {
     const kid = step.state.kids.get(number)
     if (kid !== undefined) setInspected(step, kid, on)

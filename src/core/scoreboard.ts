@@ -69,6 +69,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     overload: {
       /** When the present overload began; undefined if there is none. */
       began: undefined as number | undefined,
+      /** Since when clients wait although no kid is free or starting. Late kids may have room. */
+      unattendedSince: undefined as number | undefined,
       /** When there was last an overload. */
       lastSeen: 0,
       /** Whether a slot has been free since then. */

@@ -142,6 +142,36 @@ t.test('nor is one that slept with its parent', async (t) => {
   t.strictSame(killed(stage.seconds(5, 1)), ['1: hangs'])
 })
 
+for (const [kind, pool] of Object.entries({ one, several })) {
+  /** Kills after kid 1 is found stopped once a second, while `stopped` kids answer nothing. */
+  const killsOf = (clients: number, stopped: number[], bySignal: boolean): string[] => {
+    const stage = Scene.ready(pool, ' pings')
+    stage.seconds(15, ...stopped)
+    if (clients > 0) stage.rush(clients)
+    return [1, 2, 3].flatMap(() => [
+      ...killed(stage.seconds(1, ...stopped)),
+      ...killed(stage.feed({ type: 'stopped', kid: 1, bySignal })),
+    ])
+  }
+  t.test(
+    `slots ${kind}: a stopped kid is killed only for a client that nobody takes`,
+    async (t) => {
+      t.strictSame(killsOf(1, [1, 2], true), ['1: accept timeout'])
+      t.strictSame(killsOf(0, [1, 2], true), [], 'no client waits')
+      t.strictSame(killsOf(1, [1, 2], false), [], 'a debugger holds it')
+    },
+  )
+}
+
+t.test('a stopped kid is not killed while another kid takes the clients', async (t) => {
+  const stage = Scene.ready(several, ' pings')
+  stage.seconds(15, 1)
+  stage.rush()
+  stage.answers(2, 1)
+  stage.seconds(3, 1)
+  t.strictSame(killed(stage.feed({ type: 'stopped', kid: 1, bySignal: true })), [])
+})
+
 t.test('if it was stopped too, that time does not count twice', async (t) => {
   const stage = scene({ hangTimeout: 5_000 })
   stage.seconds(4, 1)

@@ -41,6 +41,9 @@ export function sizeAndShed(
   const grows = sizePool(step, depths, waiting + excess)
   const { pending, lateRoom } = census(step)
   const isFull = !isPatient && pending === 0 && !grows
+  const { overload } = step.state
+  if (isFull && waiting > 0) overload.unattendedSince ??= step.now
+  else overload.unattendedSince = undefined
   const hopeless = isFull ? waiting - lateRoom : 0
   noteOverload(step, { full: isFull && lateRoom === 0, hopeless: hopeless > 0 })
   if (hopeless > 0 || settings.shedAfter !== never) shed(step, depths, unserved, hopeless)

@@ -42,6 +42,12 @@ export class Starvation {
   get isStopped(): boolean {
     const pid = this.#pid()
     if (pid === undefined) return false
-    return /^t$/i.test(statOf(pid)?.state ?? '') || tracerOf(pid) !== undefined
+    return /^t$/i.test(statOf(pid)?.state ?? '') || this.isTraced
+  }
+
+  /** Whether a debugger such as gdb or strace is attached to it. */
+  get isTraced(): boolean {
+    const pid = this.#pid()
+    return pid !== undefined && tracerOf(pid) !== undefined
   }
 }

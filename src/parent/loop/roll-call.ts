@@ -17,9 +17,11 @@ export function hearOut(parent: Commander, actions: Actions, number: KidNumber):
   if (process === undefined || kid === undefined) return
   actions.noteStarving(number)
   // A breakpoint stops the event loop too.
-  const mayBeStopped = kids.get(number)?.ping !== undefined
-  if (mayBeStopped && (parent.isDebugged(kid.generation) || process.starvation.isStopped)) {
-    parent.tell({ type: 'stopped', kid: number })
+  if (kid.ping === undefined && kid.order === undefined) return
+  const isDebugged = parent.isDebugged(kid.generation)
+  if (isDebugged || process.starvation.isStopped) {
+    const bySignal = !isDebugged && !process.starvation.isTraced
+    parent.tell({ type: 'stopped', kid: number, bySignal })
   }
 }
 

@@ -209,7 +209,7 @@ class Spawned {
   readonly bornAt: number
   readonly pipes: KidPipes
   readonly output = { release: () => {} }
-  readonly starvation: Pick<KidProcess['starvation'], 'next' | 'isStopped'>
+  readonly starvation: Pick<KidProcess['starvation'], 'next' | 'isStopped' | 'isTraced'>
   readonly #on: KidEvents
   readonly #kernel: Kernel
 
@@ -224,6 +224,7 @@ class Spawned {
     this.pipes.start()
     this.starvation = {
       next: () => kernel.starved(kid),
+      isTraced: false,
       get isStopped() {
         return kernel.isStopped(kid)
       },
