@@ -1,7 +1,8 @@
 /**
  * `npm run installs`: installs the packed package with each package manager under each supported Node.js, as its users do,
  * and lets the first example of the README serve a client. Packs first, if no package is given as argument. With `git` as
- * argument, the last commit is installed from git instead, which takes minutes for each manager.
+ * argument, the last commit is installed from git instead, which takes minutes for each manager. With `readme`,
+ * the commands of the README's section Install are run as they are written, on the last commit.
  */
 
 import { execFileSync, spawn } from 'node:child_process'
@@ -11,6 +12,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { pathToFileURL } from 'node:url'
 import pTimeout from 'p-timeout'
 
 const nodes = process.env.NODES?.split(',') ?? ['20', '22', '24', '26']
@@ -25,6 +27,7 @@ const managers = {
 }
 
 const minutes = 10
+const readme = readFileSync('README.md', 'utf8')
 const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
 
 /** A tool from the registry, installed once and outside the project. Returns the path of its file. */
@@ -74,6 +77,16 @@ async function serve(command, args, { cwd, env }) {
   }
 }
 
+/** A project without dependencies, with the first example of the README. */
+function writeProject(folder) {
+  const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
+  writeFileSync(join(folder, 'h.mjs'), example)
+  writeFileSync(join(folder, 'package.json'), '{ "name": "app", "private": true }\n')
+}
+
+const outcomeOf = (answer) =>
+  /^hello from kid/.test(answer) ? 'serves' : `answers ${JSON.stringify(answer)}`
+
 async function tryOut(name, node, source, flags) {
   const [wanted, file, add, exec] = managers[name]
   const program = tool(wanted, file)
@@ -92,10 +105,7 @@ async function tryOut(name, node, source, flags) {
     YARN_ENABLE_IMMUTABLE_INSTALLS: '0',
   }
   try {
-    const readme = readFileSync('README.md', 'utf8')
-    const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
-    writeFileSync(join(cwd, 'h.mjs'), example)
-    writeFileSync(join(cwd, 'package.json'), '{ "name": "app", "private": true }\n')
+    writeProject(cwd)
     writeFileSync(join(cwd, 'yarn.lock'), '')
     // Otherwise pnpm runs no script of a package, and says what is missing here.
     writeFileSync(join(cwd, 'pnpm-workspace.yaml'), `allowBuilds:\n  "preforkd@${source}": true\n`)
@@ -103,8 +113,7 @@ async function tryOut(name, node, source, flags) {
     const said = await run(command, [...first, ...add, ...flags, which], { cwd, env })
     const warning = said.split('\n').find((line) => /gyp|preforkd.*(script|build)/i.test(line))
     if (warning !== undefined && source.startsWith('file:')) return `warns: ${warning}`
-    const answer = await serve(command, [...first, ...exec], { cwd, env })
-    return /^hello from kid/.test(answer) ? 'serves' : `answers ${JSON.stringify(answer)}`
+    return outcomeOf(await serve(command, [...first, ...exec], { cwd, env }))
   } catch (error) {
     return String(error.message)
   } finally {
@@ -125,9 +134,37 @@ async function tryGit() {
   }
 }
 
+/** Each `npm install` is run in a new project, which must then serve; other commands in a clone. */
+async function tryReadme() {
+  const [, section = ''] = /\n## Install\n(.*?)\n## /s.exec(readme) ?? []
+  const commands = section.match(/(?<=^ {4}).+/gm) ?? []
+  const installs = (command) => command.startsWith('npm install ')
+  if (!commands.some(installs)) throw new Error('the README has no npm install under "Install"')
+  const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
+  // As in a user's shell: `npm run` adds the programs of our own dependencies to the PATH.
+  const path = process.env.PATH.split(delimiter).filter((each) => !each.includes('node_modules'))
+  const env = { ...process.env, PATH: path.join(delimiter) }
+  try {
+    const clone = join(folder, 'preforkd')
+    await run('git', ['clone', '--quiet', '.', clone])
+    for (const command of commands) {
+      const cwd = installs(command) ? mkdtempSync(join(folder, 'app-')) : clone
+      if (installs(command)) writeProject(cwd)
+      await run('sh', ['-c', command.replace(/\bURL\b/, pathToFileURL(clone).href)], { cwd, env })
+      if (!installs(command)) continue
+      // With --no, npx does not fall back to a package of that name in the registry.
+      const outcome = outcomeOf(await serve('npx', ['--no', '--'], { cwd, env }))
+      if (outcome !== 'serves') process.exitCode = 1
+      console.log(`${command}: ${outcome}`)
+    }
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+}
+
 const given = process.argv[2]
-if (given === 'git') {
-  await tryGit()
+if (given === 'git' || given === 'readme') {
+  await (given === 'git' ? tryGit() : tryReadme())
   process.exit()
 }
 const [packed] = given

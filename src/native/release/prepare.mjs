@@ -1,9 +1,10 @@
 /** Package managers run this in a clone, and when they install preforkd from git: builds everything, for this machine only. */
 
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { removePrivateTypes } from './public-types.mjs'
+import { hasCurrentPrebuilds } from './stamp.mjs'
 
 /** The tools that node-gyp needs, and the names that they go by. */
 const tools = {
@@ -25,10 +26,12 @@ const { status } = spawnSync('npm', ['run', '--silent', 'build'], { stdio: 'inhe
 if (status !== 0) process.exit(1)
 removePrivateTypes('.')
 
-// What is packed has its native code here. If there is some, `npm run prebuilds` has made it, for more machines than this.
+// The package takes its native code from prebuilds/. Keep what `npm run prebuilds` has made of
+// these sources, which runs on more machines. Anything else there may be from an earlier commit.
 const built = 'src/native/build/Release'
 const place = `prebuilds/${process.platform}-${process.arch}`
-if (!existsSync(place)) {
+if (!hasCurrentPrebuilds('.')) {
+  rmSync('prebuilds', { recursive: true, force: true })
   mkdirSync(place, { recursive: true })
   for (const file of readdirSync(built)) {
     if (file === 'launch' || file.endsWith('.node'))
