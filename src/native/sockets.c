@@ -5,6 +5,7 @@
 #include "calls.h"
 #include "descriptor-flags.h"
 
+#include <limits.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -17,6 +18,11 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <unistd.h>
+
+#ifndef SO_BINDTOIFINDEX
+/* The headers may be older than the kernel. */
+#define SO_BINDTOIFINDEX 62
+#endif
 #endif
 
 /* A new socket, close-on-exec and non-blocking. */
@@ -116,11 +122,8 @@ static int queue_limit(int fd) {
   return listener_info(fd, &state, UP_TO(tcpi_sacked)) == -1 ? -1 : (int)state.tcpi_sacked;
 }
 
-/*
- * refuseNew(fd): from now on the kernel drops the first packet (SYN) of each new client of a TCP listener. Clients whose
- * handshake has begun are not affected.
- */
-static int refuse_new(int fd) {
+/* Drops the SYN of each new client. Recent kernels allow a filter on a TCP socket only with CAP_NET_ADMIN. */
+static int drop_syn(int fd) {
   enum { flags = 13, syn = 0x02, ack = 0x10 };
   struct sock_filter code[] = {
     BPF_STMT(BPF_LD | BPF_B | BPF_ABS, flags),
@@ -131,6 +134,25 @@ static int refuse_new(int fd) {
   };
   struct sock_fprog program = { .len = sizeof code / sizeof *code, .filter = code };
   return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+}
+
+/*
+ * Binds a listener to an interface that does not exist, which needs no privilege since Linux 5.7.
+ * No SYN matches the listener any more, so new clients are refused. The backlog stays, and a
+ * handshake that has begun completes: its request socket has its own copy of the interface index.
+ */
+static int bind_to_no_interface(int fd) {
+  int index = INT_MAX;
+  return setsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &index, sizeof index);
+}
+
+/*
+ * refuseNew(fd): from now on no new client connects to a TCP listener. Clients whose handshake has
+ * begun are not affected. The filter comes first because it also lets in clients that were sent a
+ * SYN cookie: they have no request socket, so their ACK must still find the listener.
+ */
+static int refuse_new(int fd) {
+  return drop_syn(fd) == 0 ? 0 : bind_to_no_interface(fd);
 }
 
 /*
