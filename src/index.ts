@@ -29,10 +29,12 @@ export type { Duration, Size } from './options/kinds.js'
 export type { ListenAddress, SocketAddress } from './options/listen-address.js'
 export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/registry.js'
 export type { Protocol } from './options/serves.js'
+export type { ReleaseStatus } from './parent/loop/releases.js'
 export type { PreforkerEvents } from './parent/news/events.js'
 export type { DetachedStatus } from './parent/server/connection-reports.js'
 export { createPreforker } from './parent/server/create.js'
 export type { Preforker } from './parent/server/preforker.js'
+export type { RollbackResult } from './parent/server/reloads.js'
 export type {
   KidStatus,
   ListenerStatus,

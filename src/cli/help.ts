@@ -16,7 +16,7 @@ const text = [
 
 const commands = [
   ['status, list, top', 'What runs, and how it goes.'],
-  ['reload, stop', 'Replace all kids, and lose no request; stop.'],
+  ['reload, rollback, stop', 'Deploy, go back or stop, and lose no request.'],
   ['ctl', 'All that a running server can be asked for.'],
   ['simulate', 'Tell how many kids and slots a load needs.'],
   ['migrate', 'Translate the configuration of another server.'],

@@ -1,13 +1,6 @@
 /** Divides NODE_OPTIONS: what it loads into every process is for the kids, and the parent does without. */
 
-import { readFlags } from '../options/node-flags.js'
-
-/** A word, in which quotes may stand. Node.js knows backslashes only between quotes, and no other white space. */
-const written = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
-
-function unquoted(word: string): string {
-  return word.replace(/"((?:\\.|[^"\\])*)"/gs, (_, inner: string) => inner.replace(/\\(.)/gs, '$1'))
-}
+import { readNodeOptions } from '../options/node-flags.js'
 
 const loading = /^(-r|--require|--import|--(experimental-)?loader|--(inspect|debug)(-.*)?)$/
 
@@ -17,14 +10,7 @@ const reading =
 
 /** The part of NODE_OPTIONS for the parent; undefined if that is all of it. */
 export function partOfParent(nodeOptions: string): string | undefined {
-  const words = nodeOptions.match(written) ?? []
-  let at = 0
-  const flags = readFlags(words.map(unquoted)).map(({ name, value = '', words: own }) => {
-    const from = at
-    at += own.length
-    const isForKids = loading.test(name) && !reading.test(value)
-    return { isForKids, words: words.slice(from, at) }
-  })
-  if (!flags.some((flag) => flag.isForKids)) return undefined
-  return flags.flatMap((flag) => (flag.isForKids ? [] : flag.words)).join(' ')
+  const flags = readNodeOptions(nodeOptions)
+  const own = flags.filter(({ name, value = '' }) => !loading.test(name) || reading.test(value))
+  return own.length === flags.length ? undefined : own.map(({ text }) => text).join(' ')
 }

@@ -22,8 +22,10 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
   monit: ['top'],
   version: ['--version'],
 }
+/** Commands of ctl that yield to a program of the same name, which older versions would run. */
+const unlessProgram = ['rollback']
 /** The commands of ctl that people type without it, every day. */
-export const everyday = ['status', 'reload', 'stop']
+export const everyday = ['status', 'reload', 'stop', ...unlessProgram]
 /** The first words that the command knows. */
 export const commands = [...subcommands.flatMap(({ names }) => names), 'completion']
 
@@ -56,13 +58,16 @@ export function putRight(argv: readonly string[], cwd: string, ask = askNode): s
   const meant = elsewhere[first]
   if (meant !== undefined) return [...meant, ...rest]
   if (commands.includes(first) || isProgram(first, cwd)) return [...argv]
+  if (unlessProgram.includes(first)) return ['ctl', ...argv]
   if (first === 'logs') {
     throw new UsageError(
       'there is no command "logs": the log is where logFile says, and preforkd ctl events shows what happens',
     )
   }
   const isPath = /[./\\]/.test(first)
-  const near = isPath ? undefined : nearest(first, [...commands, ...Object.keys(elsewhere)])
+  const near = isPath
+    ? undefined
+    : nearest(first, [...commands, ...Object.keys(elsewhere), ...unlessProgram])
   if (near !== undefined) {
     throw new UsageError(`there is no file and no command ${first}, did you mean ${near}?`)
   }

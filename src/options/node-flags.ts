@@ -39,6 +39,22 @@ export function readFlags(words: readonly string[]): NodeFlag[] {
   return flags
 }
 
+/** A word, in which quotes may stand. Node.js knows backslashes only between quotes, and no other white space. */
+const writtenWord = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
+
+function unquoted(word: string): string {
+  return word.replace(/"((?:\\.|[^"\\])*)"/gs, (_, inner: string) => inner.replace(/\\(.)/gs, '$1'))
+}
+
+/** Parses NODE_OPTIONS. `text` is each flag as it was written, with its quotes. */
+export function readNodeOptions(nodeOptions: string): (NodeFlag & { readonly text: string })[] {
+  const written = nodeOptions.match(writtenWord) ?? []
+  return readFlags(written.map(unquoted)).map((flag) => ({
+    ...flag,
+    text: written.splice(0, flag.words.length).join(' '),
+  }))
+}
+
 /** Why kids cannot have a flag; undefined if they can. */
 export function whyUnfit({ name }: NodeFlag): string | undefined {
   return unfit.find((row) => row.name.test(name))?.because

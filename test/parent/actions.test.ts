@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
+import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import type { KidNumbers } from '../../src/parent/kids/spawn/wanted-kid.js'
 import { Actions, type Commander } from '../../src/parent/loop/actions.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
@@ -17,7 +18,7 @@ test('if many kids are killed at once, and one dies before its turn, nobody hear
     state: { pool: { everUp: true }, kids: new Map() },
     listeners: [],
     wanted: (numbers: KidNumbers) => ({
-      kid: { options, numbers, listeners: [], files: [] },
+      kid: { options, release: pinRelease(options), numbers, listeners: [], files: [] },
       makers: [],
     }),
     tell: (event: unknown) => void told.push(event),

@@ -3,6 +3,7 @@
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import { type KidEnd, KidProcess } from '../../src/parent/kids/kid-process.js'
+import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { until } from '../harness/processes.js'
 
 /** Says that it is up, and then does nothing. */
@@ -15,6 +16,7 @@ function spawned(t: Test, env: Record<string, string> = {}) {
   const process = new KidProcess(
     {
       options,
+      release: pinRelease(options),
       listeners: [],
       numbers: { number: 7, index: 0, generation: 1 },
       files: [],

@@ -1,6 +1,7 @@
 /** The resources that change something: reload, stop, kids more or less. Only the control socket has them. docs/steering.md says what each does. */
 
 import { setImmediate } from 'node:timers/promises'
+import { isFrozen } from '../../core/pool/freeze.js'
 import { reasonOf } from '../../errors.js'
 import { type LogLevel, rowOf } from '../../options/registry.js'
 import type { Preforker } from '../../parent/server/preforker.js'
@@ -29,6 +30,7 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
   const acts: Readonly<Record<string, Act>> = {
     // Answers when the new kids have taken over.
     '/reload': () => made(() => steered().reload()),
+    '/rollback': async () => ({ body: { ok: true, ...(await made(() => steered().rollback())) } }),
     // ?graceful=no drops all connections. Answers when the server has stopped.
     '/stop': async ({ query }) => {
       const graceful = oneOf(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
@@ -58,8 +60,13 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
       server.resize(by === '-1' ? -1 : 1)
       return { body: { ok: true, maxKids: server.parent?.state.settings.maxKids } }
     },
-    '/kids/N/recycle': ({ number }) =>
-      parentOf(server, number).tell({ type: 'recycle', kid: number }),
+    '/kids/N/recycle': ({ number }) => {
+      const parent = parentOf(server, number)
+      if (isFrozen(parent.state)) {
+        throw new Refusal(409, 'the code on disk was rejected, and a successor would load it')
+      }
+      parent.tell({ type: 'recycle', kid: number })
+    },
     '/kids/N/kill': ({ number }) => parentOf(server, number).kill(number),
     '/kids/N/signal': ({ number, query }) => {
       const parent = parentOf(server, number)
@@ -120,9 +127,9 @@ function refuseUnless(server: Preforker, phase: 'running' | 'parked'): void {
 }
 
 /** Waits for a change. If it fails, the client gets the reason. */
-async function made(change: () => Promise<void>): Promise<void> {
+async function made<T>(change: () => Promise<T>): Promise<T> {
   try {
-    await change()
+    return await change()
   } catch (error) {
     throw error instanceof Error ? new Refusal(409, error.message) : error
   }

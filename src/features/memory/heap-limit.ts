@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { readFlags } from '../../options/node-flags.js'
 import type { Options } from '../../options/registry.js'
 import { isOwn } from '../../options/serves.js'
-import { nodeArguments } from '../../parent/kids/spawn/node-arguments.js'
+import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
 
 /** Flags that change the size of the heap. Others may load modules. */
 const ofHeap = /^--.*(heap|space)-size/
@@ -14,7 +14,7 @@ const program = 'process.stdout.write(String(v8.getHeapStatistics().heap_size_li
 export function heapLimitOf(options: Options): number | undefined {
   if (!isOwn(options.serves)) return undefined
   const { NODE_OPTIONS = '', ...env } = { ...process.env, ...options.env }
-  const words = [...NODE_OPTIONS.split(/\s+/), ...nodeArguments(options).words]
+  const words = [...NODE_OPTIONS.split(/\s+/), ...nodeFlags(options).flatMap((flag) => flag.words)]
   const flags = readFlags(words.filter((word) => word !== ''))
     .filter(({ name }) => ofHeap.test(name))
     .flatMap((flag) => flag.words)

@@ -1,7 +1,7 @@
 /** Programs that listen by themselves. The parent opens their listeners, and makes their kids one cluster. */
 
 import { KidError } from '../../errors.js'
-import { nodeArguments } from '../../parent/kids/spawn/node-arguments.js'
+import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { ServerMessages } from '../messages/in-parent.js'
 import { Cluster } from './parent/cluster.js'
@@ -24,7 +24,8 @@ attachToServers((server) => {
     check(options) {
       const { serves, listen } = options
       if (serves.kind !== 'app' || listen.length > 0) return []
-      const missing = whyNoProgram(serves.path, nodeArguments(options).words)
+      const flags = nodeFlags(options).map(({ name }) => name)
+      const missing = whyNoProgram(serves.path, flags)
       if (missing !== undefined) throw new KidError(missing)
       return []
     },

@@ -1,7 +1,8 @@
 /** Finds out whether Node.js can run what was given as a program. Used before that: its own error is a trace of its insides. */
 
-import { closeSync, openSync, readSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { resolveDirectories } from '../../directory.js'
 import { reasonOf } from '../../errors.js'
 import { isDirectory, whyUnreadable } from '../../system/files/unreadable.js'
 
@@ -33,8 +34,13 @@ const loading = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/
  */
 export function whyNoProgram(path: string, flags: readonly string[]): string | undefined {
   if (flags.some((flag) => loading.test(flag))) return undefined
+  let real = path
   try {
-    const program = resolve(path)
+    // `resolve` caches where symlinks pointed, so it gets none.
+    real = existsSync(path) ? realpathSync.native(path) : resolveDirectories(path)
+    const program = resolve(real)
+    // It also caches which file a directory or a name without `.js` meant. The kid will find out.
+    if (program !== real && !existsSync(program)) return undefined
     // It listens itself too, at a socket for its own use.
     if (tsx.test(program)) {
       return `${path} runs programs in another process, where preforkd cannot serve them: use preforkd --import=tsx server.ts`
@@ -47,7 +53,7 @@ export function whyNoProgram(path: string, flags: readonly string[]): string | u
     const unreadable = whyUnreadable(path)
     if (unreadable !== undefined && unreadable !== isDirectory) return `${path} ${unreadable}`
     const why = reasonOf(error)
-    const isEmpty = why === `Cannot find module '${path}'`
+    const isEmpty = why === `Cannot find module '${real}'`
     return isEmpty ? `${path} is a directory without a program` : `${path} cannot be run: ${why}`
   }
 }

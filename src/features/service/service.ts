@@ -5,6 +5,7 @@ import { KidError, reasonOf, UsageError } from '../../errors.js'
 import { parseOptions } from '../../options/parse.js'
 import { type Options, type PreforkerOptions, unchangeable } from '../../options/registry.js'
 import { Preforker } from '../../parent/server/preforker.js'
+import type { RollbackResult } from '../../parent/server/reloads.js'
 import { titleOf } from '../../protocol/kid-settings.js'
 import { usableCores } from '../../system/processes/control-groups.js'
 import { forbidDump, yieldWhenWoken } from '../../system/processes/process.js'
@@ -129,9 +130,26 @@ export class Service {
    * kids do not come up. Then the old kids go on, and the log says why.
    */
   reload(): Promise<void> {
+    const { changes } = this.server.reloads
+    return this.#whileReloading(() => changes.ask('reload', (signal) => this.#reload(signal)))
+  }
+
+  /** As `Preforker.rollback`. It does not call `configure`. */
+  rollback(): Promise<RollbackResult> {
+    const { server } = this
+    return this.#whileReloading(async () => {
+      const before = server.options
+      const result = await server.rollback()
+      this.#adopt(before, server.options)
+      return result
+    })
+  }
+
+  /** Tells the service manager that the server reloads, until `change` has settled. */
+  #whileReloading<T>(change: () => Promise<T>): Promise<T> {
     this.#notify?.reloading()
     this.#reloading++
-    const done = this.server.reloads.changes.ask('reload', (signal) => this.#reload(signal))
+    const done = change()
     const answer = () => {
       if (--this.#reloading === 0) this.#sayReady()
     }

@@ -133,6 +133,13 @@ export const processRows = {
     meaning: 'The directory in which kids start.',
     readers: ['parent'],
   },
+  pinRelease: {
+    kind: choice(['on', 'off']),
+    default: 'on',
+    meaning:
+      'Whether all kids of a generation start from the directories that symlinks pointed to when it began; off: each new kid follows them.',
+    readers: ['parent'],
+  },
   env: {
     kind: variables,
     default: {},

@@ -3,16 +3,17 @@
 import type { Event } from '../../core/events.js'
 import { shedBurst } from '../../core/listeners/overload.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
-import { InternalError } from '../../errors.js'
 import type { Options } from '../../options/registry.js'
 import { isOwn } from '../../options/serves.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { closeKidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import type { Listener } from '../../system/sockets/listeners.js'
+import type { Release } from '../kids/spawn/release.js'
 import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
 import type { Attached, Occupation } from './attached.js'
 import type { ParentEvents } from './parent-events.js'
 import { findPauses } from './pauses.js'
+import type { Releases } from './releases.js'
 import { rollCall } from './roll-call.js'
 import { Rounds } from './rounds.js'
 import { settingsOf } from './settings.js'
@@ -24,8 +25,8 @@ const lookEvery = 1_000
 export class Parent extends Rounds {
   /** The files that kids are started from. */
   readonly files = openKidFiles()
-  /** The options of each generation. A leaving generation keeps its options until it is gone. */
-  readonly #options = new Map<number, Options>()
+  /** What each generation starts from. A leaving generation keeps its release until it is gone. */
+  readonly releases: Releases
   readonly #on: ParentEvents
   readonly #attached: readonly Attached[]
   readonly #observers: readonly NonNullable<Attached['see']>[]
@@ -38,15 +39,15 @@ export class Parent extends Rounds {
    * @throws SystemError if there are no descriptors
    */
   constructor(
-    options: Options,
+    releases: Releases,
     listeners: readonly Listener[],
     on: ParentEvents,
     attached: readonly Attached[],
     firstKid = 1,
   ) {
-    super(realWorld(), settingsOf(options, listeners), listeners, on, firstKid)
+    super(realWorld(), settingsOf(releases.of(1).options, listeners), listeners, on, firstKid)
     this.#on = on
-    this.#options.set(1, options)
+    this.releases = releases
     this.#attached = attached
     this.#observers = attached.flatMap((each) => each.see?.bind(each) ?? [])
   }
@@ -59,23 +60,29 @@ export class Parent extends Rounds {
   }
 
   /**
-   * Replaces all kids. `options` are in force if the reload succeeds. The effects `reloaded`, `reloadFailed` and `reloadStuck`
+   * Replaces all kids. `release` is in force if the reload succeeds. The effects `reloaded`, `reloadFailed` and `reloadStuck`
    * report the result. Call this again only after one of them.
    */
-  reload(options: Options): void {
-    const settings = settingsOf(options, this.listeners)
-    const { current, reload } = this.state.generations
-    const living = new Set([...this.state.kids.values()].map(({ generation }) => generation))
-    for (const generation of this.#options.keys()) {
-      // Nothing is spawned for the others any more, but their last kids may still have connections.
-      if (reload === undefined && generation !== current && !living.has(generation)) {
-        this.#options.delete(generation)
-        for (const each of this.#attached) each.forget?.(generation)
-      }
+  reload(release: Release): void {
+    const settings = settingsOf(release.options, this.listeners)
+    for (const generation of this.releases.prune(this.state)) {
+      for (const each of this.#attached) each.forget?.(generation)
     }
-    // Store the options before the step that spawns kids. If the core refuses the reload, they are not used.
-    this.#options.set(this.state.generations.last + 1, options)
+    // Before the step that spawns kids. If the core refuses the reload, the release is not used.
+    this.releases.add(this.state, release)
     this.tell({ type: 'reload', settings })
+  }
+
+  /** A generation has failed. Call this when the old one is current again. */
+  rejectRelease(generation: number): void {
+    if (generation !== this.state.generations.current) {
+      this.rejectDirectory(this.releases.of(generation).directory)
+    }
+  }
+
+  /** The code in a directory has failed. Freezes the pool if its new kids would load that code. */
+  rejectDirectory(directory: string): void {
+    if (this.releases.reject(this.state, directory)) this.tell({ type: 'freeze' })
   }
 
   /** Tells our own kids, or only one, what commands.ts says of these words. Call this before the event `stop`. */
@@ -148,9 +155,10 @@ export class Parent extends Rounds {
   }
 
   wanted(numbers: KidNumbers): Wanted {
-    let options = this.optionsOf(numbers.generation)
+    const release = this.releases.forKid(this.state, numbers)
+    let { options } = release
     for (const each of this.#attached) options = each.optionsFor?.(options, numbers) ?? options
-    const kid = { options, listeners: this.listeners, files: this.files, numbers }
+    const kid = { options, release, listeners: this.listeners, files: this.files, numbers }
     return { kid, makers: this.#attached }
   }
 
@@ -181,13 +189,12 @@ export class Parent extends Rounds {
 
   /** The options of a generation. */
   optionsOf(generation: number): Options {
-    const options = this.#options.get(generation)
-    if (options === undefined) throw new InternalError(`no options for generation ${generation}`)
-    return options
+    return this.releases.of(generation).options
   }
 
   override lookAround(): void {
     super.lookAround()
+    this.releases.logMovedLink(this.state)
     for (const each of this.#attached) each.look?.()
     const pause = this.#findPause()
     if (pause !== undefined) this.#on.paused(pause)

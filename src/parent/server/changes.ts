@@ -2,7 +2,11 @@
 
 import { Outcome } from '../kids/outcome.js'
 
-type Kind = 'reload' | 'upgrade'
+/** A rollback is a reload, except that the two never become one. */
+type Kind = 'reload' | 'rollback' | 'upgrade'
+
+const isReload = (asked: Asked | undefined): boolean =>
+  asked !== undefined && asked.kind !== 'upgrade'
 
 /** Makes a change. Settles when the change has ended. If `signal` is aborted, it was taken back, and must change nothing more. */
 export type Change = (signal: AbortSignal) => Promise<void>
@@ -32,8 +36,9 @@ export class Changes {
   }
 
   /** Whether a change of this kind is under way or waits. */
-  isAsked(kind: Kind): boolean {
-    return this.#present?.kind === kind || this.#waiting.has(kind)
+  isAsked(kind: 'reload' | 'upgrade'): boolean {
+    const all = [this.#present, ...this.#waiting.values()]
+    return all.some((asked) => (kind === 'reload' ? isReload(asked) : asked?.kind === kind))
   }
 
   /**
@@ -44,12 +49,17 @@ export class Changes {
     const waiting = this.#waiting.get(kind)
     if (waiting !== undefined) {
       waiting.change = change
+      // Of a reload and a rollback, the one that was asked for last must be made last.
+      if (isReload(waiting) && this.#waiting.has(kind === 'reload' ? 'rollback' : 'reload')) {
+        this.#waiting.delete(kind)
+        this.#waiting.set(kind, waiting)
+      }
       return waiting.end.promise
     }
     const asked = { change, kind, end: new Outcome(), control: new AbortController() }
     this.#waiting.set(kind, asked)
     this.#next()
-    if (this.#waiting.has(kind) && this.#present?.kind === 'reload') this.#onReloadAwaited()
+    if (this.#waiting.has(kind) && isReload(this.#present)) this.#onReloadAwaited()
     return asked.end.promise
   }
 
@@ -67,14 +77,14 @@ export class Changes {
 
   /** Takes back all reloads, including the present one. The callers get `reason`. */
   takeBackReloads(reason: Error): void {
-    const waiting = this.#waiting.get('reload')
-    this.#waiting.delete('reload')
+    const waiting = [...this.#waiting.values()].filter(isReload)
+    for (const { kind } of waiting) this.#waiting.delete(kind)
     this.#after = []
-    if (this.#present?.kind === 'reload') {
+    if (this.#present !== undefined && isReload(this.#present)) {
       this.#present.control.abort(reason)
       this.#end(this.#present, reason)
     }
-    waiting?.end.settle(reason)
+    for (const { end } of waiting) end.settle(reason)
   }
 
   #next(): void {
@@ -82,7 +92,7 @@ export class Changes {
     if (this.#present !== undefined || next === undefined) return
     this.#waiting.delete(next.kind)
     this.#present = next
-    this.#reads = next.kind === 'reload'
+    this.#reads = isReload(next)
     next.change(next.control.signal).then(
       () => this.#end(next),
       (error: Error) => this.#end(next, error),
@@ -98,7 +108,7 @@ export class Changes {
   }
 
   #flush(): void {
-    if (this.#reads || this.#waiting.has('reload')) return
+    if (this.#reads || [...this.#waiting.values()].some(isReload)) return
     for (const action of this.#after.splice(0)) action()
   }
 }

@@ -21,6 +21,7 @@ import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Attached, KeyedListener } from '../loop/attached.js'
 import { Parent } from '../loop/parent.js'
 import type { ParentEvents } from '../loop/parent-events.js'
+import { Releases } from '../loop/releases.js'
 import type { Announcer } from '../news/announcer.js'
 import { waitingLine } from '../news/log-lines.js'
 import { EarlyDeaths } from './early-deaths.js'
@@ -234,7 +235,8 @@ export class Life {
 
   async #startParent(on: ParentEvents, firstKid?: number): Promise<void> {
     checkServerCommand(this.options, this.listeners)
-    const parent = new Parent(this.options, this.listeners, on, this.attached, firstKid)
+    const releases = new Releases(this.options, (message) => this.announcer.logger.info(message))
+    const parent = new Parent(releases, this.listeners, on, this.attached, firstKid)
     this.parent = parent
     for (const each of this.attached) each.begin?.()
     parent.start()

@@ -20,12 +20,13 @@ import {
 import { refuseKidsPlaces } from './kids-places.js'
 import { type Doing, Life } from './life.js'
 import { reactionsOf } from './reactions.js'
-import { Reloads } from './reloads.js'
+import { Reloads, type RollbackResult } from './reloads.js'
 import { readStatus, type ServerStatus } from './status.js'
 
 /** What a service does for its server. */
 export interface ServerService {
   reload(): Promise<void>
+  rollback(): Promise<RollbackResult>
   stop(how: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
   /** Where an option comes from; empty if nobody knows. */
@@ -146,6 +147,15 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
         ? Object.freeze({ ...this.options })
         : parseOptions(options, usableCores())
     return this.reloads.ask(next)
+  }
+
+  /**
+   * Reloads the release of the previous generation, with the options of that generation. It changes
+   * no symlink, so the next `reload` deploys what that points to. Rejects with UsageError if there
+   * is no previous release, or if its directory is gone or is the same; otherwise as `reload`.
+   */
+  rollback(): Promise<RollbackResult> {
+    return this.reloads.rollback()
   }
 
   /**

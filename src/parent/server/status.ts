@@ -11,6 +11,7 @@ import { formatListenAddress } from '../../options/listen-address.js'
 import { type Backlog, backlogOf } from '../../system/sockets/backlog.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
+import type { ReleaseStatus } from '../loop/releases.js'
 import type { KidRecord } from '../news/log-lines.js'
 
 /** A kid's state, as users see it: a kid that is `booked` is `busy` too. */
@@ -83,6 +84,8 @@ export interface StatusCounters extends Readonly<Omit<Counters, 'kills'>> {
 export interface ServerStatus {
   /** What the server does now. `new` is before `start`. */
   readonly phase: Phase | 'new'
+  /** The release that serves, and the one before it. Undefined before `start`. */
+  readonly release?: ReleaseStatus
   /** Every kid that is alive. */
   readonly kids: readonly KidStatus[]
   /** How many kids are in each state. */
@@ -127,6 +130,7 @@ export function readStatus(
   }))
   return {
     phase: state.phase,
+    release: parent.releases.status(state),
     kids,
     states: shownStates(state.kids.values()),
     zygotes: [],

@@ -5,6 +5,7 @@ import { reasonOf } from '../../errors.js'
 import { formatDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import { type KidEnd, KidProcess } from '../../parent/kids/kid-process.js'
+import { pinRelease } from '../../parent/kids/spawn/release.js'
 import { settingsOf } from '../../parent/loop/settings.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { formatStatus, type Status } from '../../protocol/statuses.js'
@@ -45,7 +46,13 @@ export class DrivenKid {
   constructor(options: Options, listeners: readonly Listener[], number: number) {
     this.#judge = new Judge(settingsOf(options, listeners))
     this.#process = new KidProcess(
-      { options, listeners, numbers: { number, index: 0, generation: 1 }, files: [] },
+      {
+        options,
+        release: pinRelease(options),
+        listeners,
+        numbers: { number, index: 0, generation: 1 },
+        files: [],
+      },
       {
         status: (status) => this.#hear(status),
         broke: (detail) => this.#break(detail),

@@ -4,12 +4,14 @@ import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import { environmentOf } from '../../../src/parent/kids/spawn/environment.js'
+import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import type { Identity } from '../../../src/system/processes/identity.js'
 
 /** The environment of the kid with index 2. */
 function environment(options: PreforkerOptions, identity?: Identity): NodeJS.ProcessEnv {
   const numbers = { number: 7, index: 2, generation: 1 }
-  const kid = { listeners: [], numbers, files: [], options: parseOptions(options, 2) }
+  const release = pinRelease(parseOptions(options, 2))
+  const kid = { listeners: [], numbers, files: [], options: release.options, release }
   const part = { env: () => ({ NODE_APP_INSTANCE: '2' }) }
   return environmentOf(kid, [part], (fd) => fd, identity)
 }

@@ -3,6 +3,7 @@
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { programOf } from '../../../src/parent/kids/spawn/program.js'
+import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 
 test('a handler is run by our program, and a program that listens by itself', async (t) => {
   const numbers = { number: 1, index: 0, generation: 1 }
@@ -10,7 +11,8 @@ test('a handler is run by our program, and a program that listens by itself', as
     [{ handler: '/h.js' }, /\/kid\/main\.js$/],
     [{ app: '/s.js' }, /--import file:\S+\/kid\/app\.js \/s\.js$/],
   ] as const) {
-    const kid = { options: parseOptions(options), listeners: [], numbers, files: [] }
+    const release = pinRelease(parseOptions(options))
+    const kid = { options: release.options, release, listeners: [], numbers, files: [] }
     t.match(programOf(kid, [], undefined).args.join(' '), end)
   }
 })

@@ -1,6 +1,7 @@
 /** Does what the commands of `preforkd ctl` say. The prompt has the same. */
 
 import { UsageError } from '../../../errors.js'
+import type { RollbackResult } from '../../../parent/server/reloads.js'
 import type { OptionReport, ServerReport } from '../report/report.js'
 import type { Control } from './ctl-client.js'
 import { saveHeap, saveProfile } from './ctl-inspect.js'
@@ -102,6 +103,7 @@ const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
     return control.events(`?after=0${kinds}`, hear, signal)
   },
   reload: does('/reload', 'reloaded', true),
+  rollback: does<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
   stop: does((job) => `/stop${onlyWord(job, 'now') ? '?graceful=no' : ''}`, 'stopped', true),
   upgrade: does('/upgrade', 'the new parent is up', true),
   resize: does((job) => `/resize?by=${word(job)}`, 'resized'),

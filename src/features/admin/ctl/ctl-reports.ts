@@ -54,6 +54,7 @@ export function serverText(report: ServerReport): string {
     ],
     ['phase', `${report.phase}, started ${age(now - report.startedAt)} ago`],
     ['generation', `${report.generation} ${since}; ${reloaded}`],
+    ...releaseLines(report.release),
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
     ['held', counted(counters.held, 'connection')],
     ['waiting', counted(waiting, 'connection')],
@@ -69,6 +70,20 @@ export function serverText(report: ServerReport): string {
   lines.splice(2, 0, ...findings.map(({ text }): [string, string] => ['trouble', text]))
   if (report.messages !== undefined) lines.push(['messages', trafficText(report.messages, 'kids')])
   return lines.map(([name, text]) => `${name.padEnd(12)}${text}\n`).join('')
+}
+
+/** Servers of older versions report no release. */
+function releaseLines(release: ServerReport['release']): [string, string][] {
+  if (release === undefined) return []
+  const { current, previous = 'none', next, rejected, frozen } = release
+  const lines: [string, string][] = [['release', `${current}; previous: ${previous}`]]
+  if (rejected) {
+    const consequence = frozen
+      ? 'no kid is started or recycled until a reload succeeds'
+      : (next ?? current)
+    lines.push(['on disk', `the code on disk was rejected: ${consequence}`])
+  } else if (next !== undefined) lines.push(['on disk', `${next}, which a reload will deploy`])
+  return lines
 }
 
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {

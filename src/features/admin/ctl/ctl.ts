@@ -19,7 +19,7 @@ export async function runCtl({ args, json = false, seconds, ...which }: Steering
   // A wrong command is the first thing to hear of, whether a server runs or not.
   if (name !== undefined) checkCommand(name, rest)
   const isOne = [which.pid, which.name, which.control].some((given) => given !== undefined)
-  if (!isOne && (name === 'reload' || name === 'stop')) {
+  if (!isOne && (name === 'reload' || name === 'rollback' || name === 'stop')) {
     const all = await serversOfFile()
     if (all.length > 0) return runAll(all, name, { args: rest, json })
   }

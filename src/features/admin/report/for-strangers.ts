@@ -12,6 +12,7 @@ export function forStrangers(report: ServerReport): object {
   return {
     ...rest,
     requests,
+    release: report.release && { rejected: report.release.rejected, frozen: report.release.frozen },
     findings: findingsOf({ now: report.now, machine: report.machine, requests }),
     reloads: report.reloads.map(({ reason: _, ...record }) => record),
     kids: report.kids.map(kidForStrangers),

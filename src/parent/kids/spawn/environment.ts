@@ -1,13 +1,38 @@
 /** Makes the environment of a kid: a part of the parent's, and the variables of the protocol. Used at each spawn. */
 
+import { linkedDirectory } from '../../../directory.js'
 import { isOwn } from '../../../options/serves.js'
 import { encodeKidSettings, kidSettingsName } from '../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../protocol/limits.js'
 import type { Identity } from '../../../system/processes/identity.js'
 import type { InKid, KidPart } from './kid-part.js'
+import { pinNodeOptions } from './node-arguments.js'
 import { ownSettings } from './own-settings.js'
+import { kidsDirectory, type Release } from './release.js'
 import { namesDescriptors } from './server-command.js'
-import type { WantedKid } from './wanted-kid.js'
+import { servesOf, type WantedKid } from './wanted-kid.js'
+
+/** Variables that a configuration file has set in `process.env`, in any of its versions. */
+const configured = new Set<string>()
+
+/**
+ * From now on kids get these variables as they were when their generation began. They belong to a
+ * release, so those of a rejected release must not reach the kids of the one that serves.
+ */
+export function pinVariables(names: Iterable<string>): void {
+  for (const name of names) configured.add(name)
+}
+
+/** The parent's environment as it is now, except for the pinned variables. */
+function parentEnvironment(release: Release): NodeJS.ProcessEnv {
+  const env = { ...process.env }
+  for (const name of configured) {
+    if (name in release.env) env[name] = release.env[name]
+    else delete env[name]
+  }
+  if (release.cwd !== undefined && env.PWD === linkedDirectory()) env.PWD = release.cwd
+  return env
+}
 
 /** Returns the whole environment. `identity` is the user of the kid; undefined if it is the parent's. */
 export function environmentOf(
@@ -16,14 +41,17 @@ export function environmentOf(
   inKid: InKid,
   identity: Identity | undefined,
 ): NodeJS.ProcessEnv {
-  const { options, listeners, numbers } = wanted
-  const { serves } = options
-  const env: NodeJS.ProcessEnv = { ...inheritedOf(process.env, identity) }
+  const { options, listeners, numbers, release } = wanted
+  const serves = servesOf(wanted)
+  const env: NodeJS.ProcessEnv = { ...inheritedOf(parentEnvironment(release), identity) }
   for (const part of parts) Object.assign(env, part.env?.(inKid))
   for (const [name, value] of Object.entries(options.env)) {
     // An empty text removes what is there. If nothing is, the program may want the empty text.
     if (value === '' && name in env) delete env[name]
     else env[name] = value
+  }
+  if (env.NODE_OPTIONS !== undefined) {
+    env.NODE_OPTIONS = pinNodeOptions(env.NODE_OPTIONS, kidsDirectory(release), release.paths.pin)
   }
   env[names.kid] = String(numbers.number)
   env[names.index] = String(numbers.index)

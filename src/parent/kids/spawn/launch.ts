@@ -1,6 +1,5 @@
 /** Starts a kid: the launcher starts its program. Used once for each kid. */
 
-import { linkedDirectory } from '../../../directory.js'
 import { isOwn } from '../../../options/serves.js'
 import { identityOf } from '../../../system/processes/identity.js'
 import { pathOfDescriptor, places } from '../../../system/processes/kid-files.js'
@@ -30,7 +29,7 @@ export function launchKid(
   parts: readonly KidPart[],
   on: ProcessEvents,
 ): SpawnedProcess {
-  const { options, listeners, files } = wanted
+  const { options, listeners, files, release } = wanted
   const descriptors = [
     ...['ignore' as const, ...outputFds],
     ...listeners.map(({ fd, successor }) => successor?.fd ?? fd),
@@ -51,14 +50,14 @@ export function launchKid(
     descriptors: isOpen ? first + places.node : first,
     isOpen,
     umask: options.umask,
-    chdir: options.chdir,
+    chdir: release.chdir,
     reads,
     identity,
     seccomp: options.seccomp === 'on',
   }
   const child = startProcess(launcher, launchArguments(launch, program, args), {
     env: launchEnvironment(environmentOf(wanted, parts, inKid, identity)),
-    cwd: linkedDirectory(),
+    cwd: release.cwd,
     stdio: [...descriptors, ...files],
     // A session of its own: the kid has no terminal to read, write or type into, and no key pressed there reaches it.
     detached: true,

@@ -2,12 +2,13 @@
 
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { workingDirectory } from '../../../directory.js'
-import { type NodeFlag, readFlags, whyUnfit } from '../../../options/node-flags.js'
+import { resolveDirectories, workingDirectory } from '../../../directory.js'
+import { type NodeFlag, readFlags, readNodeOptions, whyUnfit } from '../../../options/node-flags.js'
 import type { Options } from '../../../options/registry.js'
+import { nodeExecutable } from '../../../system/processes/node-executable.js'
+import type { Pin } from './pinned-paths.js'
 
 /** The directory in which Node.js has read the flags of this process. If it was removed, any other will do. */
 const startedIn = workingDirectory() ?? '/'
@@ -24,22 +25,28 @@ const withPath = new Set([
   ...['--cpu-prof-dir', '--heap-prof-dir', '--trace-event-file-pattern', '--localstorage-file'],
 ])
 
-type NodeArguments = ReturnType<typeof argumentsFrom>
+export interface NodeArguments {
+  /** The words before the program on the command line. */
+  readonly words: readonly string[]
+  /** The paths of the modules that they preload. */
+  readonly modules: readonly string[]
+}
 
-const known = new WeakMap<Options, NodeArguments>()
+/** The flags for kids with these options, as they were given. */
+export function nodeFlags({ nodeArgs }: Options): NodeFlag[] {
+  return flagsFrom(process.execArgv, nodeArgs)
+}
 
-/**
- * The flags for all kids with these options: the words before the program on the command line, and the paths of the modules that
- * they load. Found once for each options object.
- */
-export function nodeArguments(options: Options): NodeArguments {
-  let found = known.get(options)
-  if (found === undefined) {
-    const kidsStartIn = options.chdir ?? workingDirectory() ?? '/'
-    found = argumentsFrom(process.execArgv, options.nodeArgs, startedIn, kidsStartIn)
-    known.set(options, found)
-  }
-  return found
+/** The same with their paths resolved, for kids that start in `cwd`. */
+export function nodeArguments({ nodeArgs }: Options, cwd: string, pin: Pin): NodeArguments {
+  return argumentsFrom(process.execArgv, nodeArgs, resolveDirectories(startedIn), cwd, pin)
+}
+
+function flagsFrom(inherited: readonly string[], given: readonly string[]): NodeFlag[] {
+  const fit = readFlags(inherited).filter(
+    (flag) => whyUnfit(flag) === undefined && !inEnvironment.has(flag.name),
+  )
+  return [...fit, ...readFlags(given)]
 }
 
 /** The same for other flags. `inherited` are those of a parent that was started in `from`; kids start in `to`. */
@@ -48,23 +55,51 @@ export function argumentsFrom(
   given: readonly string[],
   from: string,
   to: string,
-) {
-  const fit = readFlags(inherited).filter(
-    (flag) => whyUnfit(flag) === undefined && !inEnvironment.has(flag.name),
-  )
-  const flags = [...fit, ...readFlags(given)]
+  pin: Pin = (path) => path,
+): NodeArguments {
+  const flags = flagsFrom(inherited, given)
   const conditions = flags.filter(({ name }) => name === '-C' || name === '--conditions')
   const words = flags.flatMap((flag) => {
-    const value = placed(flag, from, to, conditions)
+    const value = pinValue({ ...flag, value: placed(flag, from, to, conditions) }, from, pin)
     if (value === undefined || value === flag.value) return flag.words
     const [first = ''] = flag.words
-    return flag.words.length === 2 ? [first, value] : [first.replace(/=.*$/s, `=${value}`)]
+    return flag.words.length === 2 ? [first, value] : [`${first.split('=', 1)[0]}=${value}`]
   })
   return {
     words,
     modules: readFlags(words)
       .flatMap(fileOf)
       .filter((file) => existsSync(file)),
+  }
+}
+
+/** Pins the preloads in NODE_OPTIONS, for kids that start in `cwd`. */
+export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): string {
+  let hasChanged = false
+  const texts = readNodeOptions(nodeOptions).map((flag) => {
+    const value = pinValue(flag, cwd, pin)
+    if (value === undefined || value === flag.value) return flag.text
+    hasChanged = true
+    return `${flag.name} "${value.replace(/["\\]/g, '\\$&')}"`
+  })
+  return hasChanged ? texts.join(' ') : nodeOptions
+}
+
+/** The value of a flag. The path of a preload or of an env file is pinned. */
+function pinValue({ name, value }: NodeFlag, cwd: string, pin: Pin): string | undefined {
+  if (value === undefined) return undefined
+  if (inEnvironment.has(name) || (required.has(name) && /^\.{0,2}\//.test(value))) {
+    const path = resolve(cwd, value)
+    return pin(path) === path ? value : pin(path)
+  }
+  if (!imported.has(name) || !/^(\.{0,2}\/|file:)/.test(value)) return value
+  try {
+    const url = new URL(value, pathToFileURL(join(cwd, '/')))
+    const path = fileURLToPath(url)
+    return pin(path) === path ? value : `${pathToFileURL(pin(path))}${url.search}${url.hash}`
+  } catch {
+    // It is no valid file URL. Node.js will report that.
+    return value
   }
 }
 
@@ -85,9 +120,7 @@ function placed(
   const isPackage = !isAbsolute(value) && !/^[a-z][a-z\d+.-]*:/i.test(value)
   if (!isPackage || from === to) return value
   try {
-    return isImported
-      ? importedFrom(from, value, conditions)
-      : createRequire(join(from, '/')).resolve(value)
+    return resolvePackage(from, value, isImported, conditions)
   } catch {
     // There is none. Node.js will report that later.
     return value
@@ -95,16 +128,23 @@ function placed(
 }
 
 /**
- * Finds a package as `import` does. Only a module in `from` can do that. So this starts another Node.js, which takes 50 ms:
- * at the start and at each reload, and only if kids start in another directory than the parent. Throws if there is none.
+ * Finds a package as `import` or `require` does in `from`. The resolver of this process would answer
+ * from its cache, so this starts another Node.js, which takes 50 ms: once for a generation, and only
+ * if kids start in another directory than the parent. Throws if there is no such package.
  */
-function importedFrom(from: string, name: string, conditions: readonly NodeFlag[]): string {
-  const program = 'process.stdout.write(import.meta.resolve(process.argv[1]))'
+function resolvePackage(
+  from: string,
+  name: string,
+  isImported: boolean,
+  conditions: readonly NodeFlag[],
+): string {
+  const [type, resolver] = isImported ? ['module', 'import.meta'] : ['commonjs', 'require']
+  const program = `process.stdout.write(${resolver}.resolve(process.argv[1]))`
   const flags = conditions.flatMap(({ words }) => words)
   const { NODE_OPTIONS: _, ...env } = process.env
   return execFileSync(
-    process.execPath,
-    [...flags, '--input-type=module', '--eval', program, '--', name],
+    nodeExecutable(),
+    [...flags, `--input-type=${type}`, '--eval', program, '--', name],
     { cwd: from, env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'], timeout: 5_000 },
   )
 }

@@ -19,7 +19,10 @@ export function kidEndsConnections({ serves, slots, blocking }: Options): boolea
 }
 
 /** The settings of a kid. */
-export function ownSettings({ options }: WantedKid, serves: OwnServes): KidSettings {
+export function ownSettings(
+  { options }: Pick<WantedKid, 'options'>,
+  serves: OwnServes,
+): KidSettings {
   const endsConnections = kidEndsConnections(options)
   return {
     ...valuesFor('kid', options),

@@ -5,20 +5,16 @@ import { isOwn, type OwnServes } from '../../../options/serves.js'
 import { builtFile } from '../../../package.js'
 import { pathOfDescriptor, places } from '../../../system/processes/kid-files.js'
 import { wordsOf } from '../../../system/processes/launcher.js'
-import { nodeArguments } from './node-arguments.js'
 import { nameDescriptors } from './server-command.js'
-import type { WantedKid } from './wanted-kid.js'
+import { servesOf, type WantedKid } from './wanted-kid.js'
 
 /**
  * The program of this kid, its arguments, and the files that it reads before it can report anything. `added` are further flags of
  * Node.js. Our own program is the kid's descriptor `fd`; undefined if this system needs a path.
  */
-export function programOf(
-  { options, listeners }: WantedKid,
-  added: readonly string[],
-  fd: number | undefined,
-) {
-  const { serves } = options
+export function programOf(wanted: WantedKid, added: readonly string[], fd: number | undefined) {
+  const { listeners, release } = wanted
+  const serves = servesOf(wanted)
   if (!isOwn(serves)) {
     const { kind, command } = serves
     const [program, args] = wordsOf(
@@ -26,7 +22,7 @@ export function programOf(
     )
     return { program, args, reads: [] }
   }
-  const { words, modules } = nodeArguments(options)
+  const { words, modules } = release.nodeArguments
   const path = builtFile(serves.kind === 'app' ? 'kid/app.js' : 'kid/main.js')
   // What it reads before it can say anything: its addon, or else its program, which has the same owner as the addon.
   const readFirst = fd === undefined ? path : pathOfDescriptor(fd + places.addon)

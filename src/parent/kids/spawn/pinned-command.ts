@@ -1,0 +1,36 @@
+/** Pins the code that a command of `program`, `kid` or `server` names. */
+
+import { resolve } from 'node:path'
+import { statIfAny } from '../../../directory.js'
+import type { Command } from '../../../options/serves.js'
+import type { Pin } from './pinned-paths.js'
+
+/** A word of a shell command, with its quotes. */
+const shellWord = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gs
+/** A word that the shell does not expand. One of the groups is its text. */
+const literalWord = /^(?:([\w./@+-]+)|'([^']*)'|"([^"$`\\]*)")$/
+/** Symlinks of the system, which no deploy switches. */
+const systemPath = /^\/(s?bin|proc|dev)\//
+const scriptName = /\.([cm]?[jt]s|py|rb|pl|php|lua|sh|jar)$/
+
+/** Pins the words that name an executable or a script. Other paths may be data, and stay. */
+export function pinCommand(command: Command, cwd: string, pin: Pin): Command {
+  const changesDirectory = typeof command === 'string' && /\bcd\s/.test(command)
+  const pinWord = (word: string): string => {
+    if (!(changesDirectory ? word.startsWith('/') : word.includes('/'))) return word
+    const path = resolve(cwd, word)
+    const pinned = isCode(path) ? pin(path) : path
+    return pinned === path ? word : pinned
+  }
+  if (typeof command !== 'string') return command.map(pinWord)
+  return command.replace(shellWord, (word) => {
+    const text = literalWord.exec(word)?.slice(1).join('') ?? ''
+    const pinned = pinWord(text)
+    return pinned === text ? word : `'${pinned.replaceAll("'", "'\\''")}'`
+  })
+}
+
+function isCode(path: string): boolean {
+  const stats = systemPath.test(path) ? undefined : statIfAny(path)
+  return stats?.isFile() === true && ((stats.mode & 0o111) !== 0 || scriptName.test(path))
+}

@@ -1,0 +1,39 @@
+/** Resolves the directory symlinks in paths once, and remembers where they led. */
+
+import { existsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { resolveDirectories } from '../../../directory.js'
+
+/** Maps an absolute path to the one that kids use. */
+export type Pin = (path: string) => string
+
+export class PinnedPaths {
+  readonly #resolved = new Map<string, string>()
+  /** The files and directories that were reached through a symlink. */
+  readonly #targets: string[] = []
+
+  readonly pin: Pin = (path) => {
+    const known = this.#resolved.get(path)
+    if (known !== undefined) return known
+    const resolved = resolveDirectories(path)
+    this.#resolved.set(path, resolved)
+    // An entry file may be given without its extension.
+    if (resolved !== path) this.#targets.push(existsSync(resolved) ? resolved : dirname(resolved))
+    return resolved
+  }
+
+  /** Whether any path went through a symlink. */
+  get hasLinks(): boolean {
+    return this.#targets.length > 0
+  }
+
+  /** Whether a symlink points elsewhere by now. */
+  haveMoved(): boolean {
+    return [...this.#resolved].some(([path, resolved]) => resolveDirectories(path) !== resolved)
+  }
+
+  /** Whether something that a symlink pointed to has been deleted. */
+  areGone(): boolean {
+    return !this.#targets.every((target) => existsSync(target))
+  }
+}

@@ -1,0 +1,195 @@
+/** The release of each generation: when it follows its symlink, and which one a rollback restores. */
+
+import { existsSync } from 'node:fs'
+import { isGoing } from '../../core/kids/kid-states.js'
+import { isFrozen } from '../../core/pool/freeze.js'
+import { keepsZero } from '../../core/pool/pool.js'
+import type { State } from '../../core/scoreboard.js'
+import { resolveDirectories } from '../../directory.js'
+import { InternalError, UsageError } from '../../errors.js'
+import type { Options } from '../../options/registry.js'
+import { pinRelease, type Release } from '../kids/spawn/release.js'
+import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
+
+/** The releases of a server, each by its directory with symlinks resolved. */
+export interface ReleaseStatus {
+  /** The release that new kids start from. */
+  readonly current: string
+  /** The release of the generation before. Undefined until there was a reload. */
+  readonly previous: string | undefined
+  /** The release that a reload would deploy, if the symlink no longer points to `current`. */
+  readonly next: string | undefined
+  /** Whether the last reload failed with the code that a reload would load again. */
+  readonly rejected: boolean
+  /** Whether kids are neither started nor recycled, because they would load rejected code. */
+  readonly frozen: boolean
+}
+
+interface Generation {
+  release: Release
+  /** The last release that had fully taken over when this generation began. */
+  readonly previous: Release | undefined
+  /** The directory of the last reload that failed to replace this generation. */
+  rejected?: string
+  /** Where the symlink pointed when a rollback began this generation. */
+  readonly rolledBack: string | undefined
+  /** The last target of the symlink that was logged. */
+  logged?: string
+}
+
+export class Releases {
+  readonly #generations = new Map<number, Generation>()
+  readonly #log: (message: string) => void
+
+  constructor(options: Options, log: (message: string) => void) {
+    this.#log = log
+    this.#generations.set(1, {
+      release: pinRelease(options),
+      previous: undefined,
+      rolledBack: undefined,
+    })
+  }
+
+  /** The release of a generation. */
+  of(generation: number): Release {
+    return this.#get(generation).release
+  }
+
+  /** Stores the release of the generation that the next reload begins. */
+  add({ generations }: State, release: Release): void {
+    const { release: serving, previous } = this.#get(generations.current)
+    this.#generations.set(generations.last + 1, {
+      release,
+      previous: generations.reload === undefined ? serving : (previous ?? serving),
+      rolledBack: nextDirectory(release),
+    })
+  }
+
+  /** Removes the generations that have no kids and get none any more. Returns their numbers. */
+  prune({ generations, kids }: State): number[] {
+    if (generations.reload !== undefined) return []
+    const living = new Set([...kids.values()].map(({ generation }) => generation))
+    const over = [...this.#generations.keys()].filter(
+      (generation) => generation !== generations.current && !living.has(generation),
+    )
+    for (const generation of over) this.#generations.delete(generation)
+    return over
+  }
+
+  /** The release that a new kid starts from. Its generation may have to follow the symlink first. */
+  forKid(state: State, { number, generation }: KidNumbers): Release {
+    const entry = this.#get(generation)
+    const { release } = entry
+    const why = whyNotPinned(release) ?? whyFreeToMove(state, entry, number)
+    if (why !== undefined && release.paths.haveMoved()) {
+      entry.release = pinRelease(release.options, release.env)
+      this.#log(
+        `generation ${generation} follows ${release.link} to ${entry.release.directory}: ${why}`,
+      )
+    }
+    this.logMovedLink(state)
+    return entry.release
+  }
+
+  /** Logs once that the symlink points to a release that no reload has tried yet. */
+  logMovedLink({ generations }: State): void {
+    const entry = this.#get(generations.current)
+    const { release, logged, rejected, rolledBack } = entry
+    if (generations.reload !== undefined || release.options.pinRelease === 'off') return
+    const next = nextDirectory(release)
+    const newest = this.#generations.get(generations.last)?.release.directory
+    if (next === undefined || [logged, rejected, rolledBack, newest].includes(next)) return
+    entry.logged = next
+    this.#log(
+      `${release.link} now points to ${next}: a reload will deploy it, until then kids start from ${release.directory}`,
+    )
+  }
+
+  /**
+   * Notes that a reload of `directory` has failed. Returns whether the next kid would load that
+   * code all the same, as after a deploy in place.
+   */
+  reject({ generations }: State, directory: string): boolean {
+    const entry = this.#get(generations.current)
+    const { release } = entry
+    entry.rejected = directory
+    const followed = whyNotPinned(release) && nextDirectory(release)
+    return (followed ?? release.directory) === directory
+  }
+
+  /** The release before a generation. @throws UsageError if it cannot be restored */
+  rollbackTarget(generation: number): Release {
+    const { release, previous } = this.#get(generation)
+    if (previous === undefined) {
+      throw refusal('this parent has run no other release since it started')
+    }
+    if (previous.directory === release.directory) {
+      throw refusal(`the previous generation ran from the same directory, ${release.directory}`)
+    }
+    checkRestorable(previous)
+    return previous
+  }
+
+  status(state: State): ReleaseStatus {
+    const { release, previous, rejected } = this.#get(state.generations.current)
+    const next = nextDirectory(release)
+    return {
+      current: release.directory,
+      previous: previous?.directory,
+      next,
+      rejected: rejected === (next ?? release.directory),
+      frozen: isFrozen(state),
+    }
+  }
+
+  #get(generation: number): Generation {
+    const entry = this.#generations.get(generation)
+    if (entry === undefined) throw new InternalError(`no release for generation ${generation}`)
+    return entry
+  }
+}
+
+/** @throws UsageError if kids of this release would start from another one */
+export function checkRestorable({ directory, link, options, paths }: Release): void {
+  if (!existsSync(directory) || paths.areGone()) {
+    throw refusal(`the previous release, ${directory}, has been deleted`)
+  }
+  if (options.pinRelease === 'off' && paths.haveMoved()) {
+    throw refusal(`with pinRelease off, kids always follow ${link}`)
+  }
+}
+
+function refusal(why: string): UsageError {
+  return new UsageError(`cannot roll back: ${why}`)
+}
+
+/** Where the symlink of a release points, if that is another directory by now. */
+export function nextDirectory({ link, directory }: Release): string | undefined {
+  if (link === directory) return undefined
+  const now = resolveDirectories(link)
+  // A symlink that points nowhere stays unresolved.
+  return now === directory || !existsSync(now) ? undefined : now
+}
+
+/** Why kids must follow the symlink; undefined if they stay with their release. */
+function whyNotPinned({ options, paths, directory }: Release): string | undefined {
+  if (options.pinRelease === 'off') return 'pinRelease is off'
+  return paths.areGone() ? `${directory} has been deleted` : undefined
+}
+
+/**
+ * An empty on-demand pool cannot mix releases, so it may follow the symlink. But it does not walk
+ * into a release that has failed, or undo a rollback.
+ */
+function whyFreeToMove(
+  { generations, settings, kids }: State,
+  { release, rejected, rolledBack }: Generation,
+  newKid: number,
+): string | undefined {
+  if (keepsZero(settings) || generations.reload !== undefined) return undefined
+  if ([...kids.values()].some((kid) => kid.number !== newKid && !isGoing(kid))) return undefined
+  const next = nextDirectory(release)
+  return next === undefined || next === rejected || next === rolledBack
+    ? undefined
+    : 'no kid was left'
+}

@@ -1,0 +1,96 @@
+/** A generation stays with its release: when the symlink moves, a reload fails, or code changes in place. */
+
+import { test } from 'tap'
+import { until } from '../harness/processes.js'
+import { app, Site } from './releases.js'
+
+const release = (name: string) => ({ 'server.js': app(`'${name}'`) })
+const broken = { 'server.js': 'this does not load' }
+const oneKid = ['--kids', '1', 'current/server.js']
+const onDemand = ['--min-spare', '0', '--idle-timeout', '100ms', 'current/server.js']
+
+test('after a failed reload, replacement kids start from the old release', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(oneKid)
+  site.link('two', broken)
+  t.match(await site.ctl('reload'), /^1: reload failed/)
+  t.equal(await site.askReplacement(run), 'one')
+  const [current, next] = [site.path('one'), site.path('two')]
+  t.match((await site.status()).release, { current, next, rejected: true, frozen: false })
+  t.match(await site.ctl('status'), `the code on disk was rejected`)
+  await run.stop(t)
+})
+
+test('a moved symlink is logged once, and followed when the release is deleted', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(oneKid)
+  site.link('two', release('two'))
+  const moved = /current now points to .*two: a reload will deploy it/
+  await run.logged(moved)
+  t.equal(await site.askReplacement(run), 'one')
+  t.equal(run.lines(moved).length, 1)
+  site.prune('one')
+  t.equal(await site.askReplacement(run), 'two')
+  await run.logged(/^generation 1 follows .*current to .*two: .*one has been deleted$/)
+  await run.stop(t)
+})
+
+test('with pinRelease off, each new kid follows the symlink', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(['--pin-release', 'off', ...oneKid])
+  site.link('two', release('two'))
+  t.equal(await site.askReplacement(run), 'two')
+  await run.stop(t)
+})
+
+test('an empty on-demand pool follows the symlink, but not to a rejected release', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(onDemand)
+  const askEmptyPool = async () => {
+    await until(() => run.kids.length === 0, 'an empty pool')
+    return run.ask()
+  }
+  t.equal(await run.ask(), 'one')
+  site.link('two', release('two'))
+  t.equal(await askEmptyPool(), 'two')
+  site.link('three', broken)
+  t.match(await site.ctl('reload'), /^1: reload failed/)
+  t.equal(await askEmptyPool(), 'two')
+  await run.stop(t)
+})
+
+test('in a linked directory, argv[1] is the path of the main module', async (t) => {
+  const site = new Site(t)
+  site.link('one', {
+    'server.mjs': `import { createServer } from 'node:net'
+      const paths = [process.argv[1], new URL(import.meta.url).pathname, process.env.PWD]
+      createServer((socket) => socket.end(paths.join())).listen(0)`,
+  })
+  const run = await site.start(['--kids', '1', 'server.mjs'], site.inside)
+  const main = site.path('one', 'server.mjs')
+  t.equal(await run.ask(), [main, main, site.path('one')].join())
+  await run.stop(t)
+})
+
+test('after a failed deploy in place, the kids are kept until a reload succeeds', async (t) => {
+  const site = new Site(t)
+  site.write('shop', release('one'))
+  const run = await site.start(['--kids', '1', '--max-connections', '3', 'shop/server.js'])
+  site.write('shop', broken)
+  t.match(await site.ctl('reload'), /^1: reload failed/)
+  for (let request = 0; request < 10; request++) t.equal(await run.ask(), 'one')
+  t.equal((await site.status()).counters.spawns, 2, 'only the reload has started a kid')
+  t.match(await site.ctl('status'), /the code on disk was rejected: no kid is started or recycled/)
+  t.match(await site.ctl('recycle 1'), /^1: the code on disk was rejected/)
+
+  site.write('shop', release('two'))
+  t.match(await site.ctl('reload'), /^reloaded/)
+  t.match((await site.status()).release, { rejected: false, frozen: false })
+  for (let request = 0; request < 4; request++) t.equal(await run.ask(), 'two')
+  await run.logged(/leaves: maxConnections$/)
+  await run.stop(t)
+})

@@ -1,0 +1,83 @@
+/** Releases in directories of their own and a symlink `current`, as Capistrano deploys them. */
+
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Test } from 'tap'
+import { Control } from '../../src/features/admin/ctl/ctl-client.js'
+import type { ServerReport } from '../../src/features/admin/report/report.js'
+import { shortDirectory } from '../harness/places.js'
+import { patience } from '../harness/processes.js'
+import { Run, type RunOptions } from '../harness/run.js'
+import { written } from './steering.js'
+
+export type Files = Readonly<Record<string, string>>
+
+/** A program that answers each connection with the value of an expression. */
+export const app = (expression: string): string =>
+  `require('node:net').createServer((socket) => socket.end(String(${expression}))).listen(0)`
+
+export class Site {
+  readonly root: string
+  readonly current: string
+  readonly #t: Test
+  readonly #control: Control
+
+  constructor(t: Test) {
+    this.#t = t
+    this.root = shortDirectory(t)
+    this.current = this.path('current')
+    this.#control = new Control(this.path('control'), patience)
+  }
+
+  path(...names: string[]): string {
+    return join(this.root, ...names)
+  }
+
+  /** Writes files into a release. */
+  write(release: string, files: Files): void {
+    for (const [name, text] of Object.entries(files)) {
+      const path = this.path(release, name)
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, text, { mode: text.startsWith('#!') ? 0o755 : 0o644 })
+    }
+  }
+
+  /** Writes a release, and switches the symlink to it. */
+  link(release: string, files: Files = {}): void {
+    this.write(release, files)
+    symlinkSync(release, this.path('next'))
+    renameSync(this.path('next'), this.current)
+  }
+
+  prune(release: string): void {
+    rmSync(this.path(release), { recursive: true })
+  }
+
+  /** What a shell passes on after `cd current`. */
+  get inside(): RunOptions {
+    return { cwd: this.current, env: { PWD: this.current } }
+  }
+
+  async start(args: readonly string[], options: RunOptions = { cwd: this.root }): Promise<Run> {
+    const own = ['--listen', '127.0.0.1:0', '--control', this.path('control')]
+    const run = new Run(this.#t, [...own, ...args], options)
+    await run.ready()
+    return run
+  }
+
+  /** What a command of ctl prints, or its exit code and error. */
+  ctl(line: string): Promise<string> {
+    return written(this.#control, line).catch(({ exitCode, message }) => `${exitCode}: ${message}`)
+  }
+
+  status(): Promise<ServerReport> {
+    return this.#control.get('/status')
+  }
+
+  /** Kills every kid, and returns what a replacement answers. */
+  async askReplacement(run: Run): Promise<string> {
+    const kids = (await this.status()).kids.map(({ number }) => number)
+    for (const kid of kids) await this.ctl(`kill ${kid}`)
+    return run.ask()
+  }
+}
