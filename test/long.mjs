@@ -50,6 +50,10 @@ export const long = [
   'test/process/leave-timeout.test.ts',
   'test/cli/one-release.test.ts',
   'test/cli/jobs.test.ts',
+  // Several deploys each, for every way to serve; `rollback.test.ts` deploys by symlink too.
+  'test/cli/deploy-symlink.test.ts',
+  'test/cli/deploy-pinned.test.ts',
+  'test/cli/deploy-environment.test.ts',
   // Apps that work after their responses, and those that can run only once.
   'test/process/afterwards.test.ts',
   'test/cli/runs-once.test.ts',

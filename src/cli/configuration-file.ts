@@ -9,11 +9,13 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { type ParseError, parse, printParseErrorCode } from 'jsonc-parser'
 import pTimeout from 'p-timeout'
+import { followLinkedDirectory } from '../directory.js'
 import { firstLine, UsageError } from '../errors.js'
 import { show } from '../options/kinds.js'
 import { checkOption, unknownOption } from '../options/parse.js'
 import { isOption, type OptionName, rowOf } from '../options/registry.js'
 import { isDirectory, whyUnreadable } from '../system/files/unreadable.js'
+import { withFreshVariables } from './configuration-environment.js'
 
 /** The names to look for in the working directory. */
 const usualNames = ['preforkd.config.mjs', 'preforkd.config.js', 'preforkd.config.json']
@@ -136,9 +138,7 @@ async function load(file: string): Promise<object> {
   if (why !== undefined) throw new UsageError(`configuration file ${file} ${why}`)
   let exported: unknown
   try {
-    exported = isJson(file) ? await readJson(file) : await importAnew(file)
-    if (typeof exported === 'function') exported = exported()
-    exported = await inTime(file, Promise.resolve(exported))
+    exported = isJson(file) ? await readJson(file) : await runModule(file)
   } catch (error) {
     if (error instanceof UsageError) throw error
     if ((error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION') {
@@ -185,14 +185,27 @@ function textIn(bytes: Buffer): string {
   return new TextDecoder(encodings[mark] ?? 'utf-8').decode(bytes)
 }
 
+/** Runs the file, and its function if it exports one. */
+async function runModule(file: string): Promise<unknown> {
+  // The file may read others by relative paths, such as `.env`.
+  followLinkedDirectory()
+  // The module loader caches where a symlink pointed, and would load the first release for ever.
+  const real = await realpath(file)
+  const url = pathToFileURL(real).href
+  return withFreshVariables({ file, url, timeoutMs: loadTimeout }, async () => {
+    const exported = await importAnew(file, real)
+    return inTime(file, Promise.resolve(typeof exported === 'function' ? exported() : exported))
+  })
+}
+
 /**
  * Imports the module as it is on disk now. Node.js keeps every ES module that it has imported, but a new query makes it a
  * new module. So each reload leaks one module of some kilobytes. Files that the module itself imports are not read again.
  */
-async function importAnew(file: string): Promise<unknown> {
+async function importAnew(file: string, real: string): Promise<unknown> {
   // CommonJS modules are cached by path, so a query does not help.
-  delete require.cache[await realpath(file)]
-  const url = `${pathToFileURL(file).href}?preforkd=${++loads}`
+  delete require.cache[real]
+  const url = `${pathToFileURL(real).href}?preforkd=${++loads}`
   const module = (await inTime(file, import(url))) as Record<string, unknown>
   if (!('default' in module)) {
     const names = Object.keys(module)

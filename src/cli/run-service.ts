@@ -2,10 +2,11 @@
 
 import '../features/in-parent.js'
 import { exitCodes } from '../errors.js'
-import { serviceOf } from '../features/service/service.js'
+import { type Service, serviceOf } from '../features/service/service.js'
 import { beSupervised } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
 import type { Configuration } from './configuration.js'
+import { areVariablesStale } from './configuration-environment.js'
 
 /**
  * Runs a service (see docs/operating.md). `read` returns its configuration, now and at each reload. `before` is the file that
@@ -18,9 +19,14 @@ export async function serve(
   let last: Configuration | undefined
   const readAgain = async () => {
     last = await read(last?.file)
+    if (areVariablesStale()) {
+      service.server.log.warn(
+        `the environment variables that ${last.file} sets keep their old values: the file fails in a second process`,
+      )
+    }
     return last.options
   }
-  const service = await serviceOf(readAgain, {
+  const service: Service = await serviceOf(readAgain, {
     files: () => [last?.file ?? [], last?.envFiles ?? []].flat(),
     originOf: (name) => last?.origins.get(name as OptionName) ?? '',
     env,

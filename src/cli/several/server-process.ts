@@ -3,6 +3,7 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Logger } from 'pino'
 import { newRestartBudget, noteEarlyDeath, noteUp } from '../../core/kids/restart-budget.js'
+import { linkedDirectory } from '../../directory.js'
 import { exitCodes, reasonOf } from '../../errors.js'
 import { supervisedName } from '../../features/service/supervised.js'
 import {
@@ -10,6 +11,7 @@ import {
   startProcess,
   whenNotStarted,
 } from '../../system/processes/start-process.js'
+import { originalEnvironment } from '../configuration-environment.js'
 
 /** What a server is doing. `failed`: it is not started again before a reload. */
 export type ServerState = 'starting' | 'up' | 'resting' | 'ended' | 'failed'
@@ -62,7 +64,9 @@ export function startServer(
     clearTimeout(rest)
     isEnding = false
     running = startProcess(process.execPath, args, {
-      env: { ...process.env, [supervisedName]: name },
+      cwd: linkedDirectory(),
+      // Each server runs the configuration file itself.
+      env: { ...originalEnvironment(), [supervisedName]: name },
       // The channel tells this process that the server is up, and the server that this process is gone.
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     })

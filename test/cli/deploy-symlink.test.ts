@@ -1,0 +1,153 @@
+/** Deploys by symlink, for every way to serve: three releases, of which the first is deleted. */
+
+import { type Test, test } from 'tap'
+import { bodyOf } from '../clients/http.js'
+import { Client, placeOf } from '../clients/tcp.js'
+import { until } from '../harness/processes.js'
+import { fixture, Run, type RunOptions } from '../harness/run.js'
+import { app, type Files, Site } from './releases.js'
+
+interface Way {
+  readonly files: (release: string) => Files
+  readonly args: (site: Site) => string[]
+  readonly options?: (site: Site) => RunOptions
+  readonly isHttp?: boolean
+}
+
+const program = (release: string): Files => ({ 'server.js': app(`'${release}'`) })
+const inside = (site: Site) => site.inside
+const preloaded = (name: string) => (release: string) => ({
+  'server.js': app('globalThis.release'),
+  [name]: `globalThis.release = '${release}'`,
+})
+const configured = (name: string, exports: string): Way => ({
+  files: (release) => ({
+    'server.js': app(`process.env.RELEASE === '${release}' ? '${release}' : 'mixed'`),
+    [name]: `${exports}{ "app": "./server.js", "env": { "RELEASE": "${release}" } }`,
+  }),
+  args: ({ current }) => ['--config', `${current}/${name}`],
+})
+
+const ways: Readonly<Record<string, Way>> = {
+  'a program': { files: program, args: ({ current }) => [`${current}/server.js`] },
+  'a program without .js': { files: program, args: () => ['current/server'] },
+  'a directory as the program': {
+    files: (release) => ({ 'index.js': app(`'${release}'`) }),
+    args: ({ current }) => [current],
+  },
+  'a program in the working directory': {
+    files: program,
+    args: () => ['server.js'],
+    options: inside,
+  },
+  'a working directory without PWD, as under systemd': {
+    files: (release) => ({ 'server.js': app("require('fs').readFileSync('name')"), name: release }),
+    args: ({ current }) => [`${current}/server.js`],
+    options: ({ current }) => ({ cwd: current }),
+  },
+  'a handler': {
+    files: (release) => ({ 'h.mjs': `export default (socket) => socket.end('${release}')` }),
+    args: () => ['--handler', 'current/h.mjs'],
+  },
+  'an HTTP handler': {
+    files: (release) => ({ 'h.mjs': `export default (req, res) => res.end('${release}')` }),
+    args: () => ['--protocol', 'http', '--handler', 'current/h.mjs'],
+    isHttp: true,
+  },
+  'a program for each connection': {
+    files: (release) => ({ answer: `#!/bin/sh\nprintf ${release}` }),
+    args: ({ current }) => ['--program', `${current}/answer`],
+  },
+  'a command with chdir': {
+    files: (release) => ({ name: release }),
+    args: () => ['--program', 'cat name', '--chdir', 'current'],
+  },
+  'a server that accepts by itself': {
+    files: (release) => ({
+      'server.js': app(`'${release}'`).replace('listen(0)', 'listen({ fd: 3 })'),
+    }),
+    args: ({ current }) => ['--server', `${process.execPath} ${current}/server.js`],
+  },
+  'a kid that speaks the protocol itself': {
+    files: (release) => ({
+      'kid.mjs': `import { behave } from ${JSON.stringify(fixture('speak.js'))}
+        // The fixture answers with its pid and a line break.
+        Object.defineProperty(process, 'pid', { value: '${release}' })
+        behave()`,
+    }),
+    args: () => ['--kid', `${process.execPath} current/kid.mjs`],
+  },
+  'an .mjs configuration': configured('c.mjs', 'export default '),
+  'a .cjs configuration': configured('c.cjs', 'module.exports = '),
+  'a .json configuration': configured('c.json', ''),
+  'a configuration that reads a file of the working directory': {
+    files: (release) => ({
+      'server.js': app('process.env.RELEASE'),
+      'preforkd.config.cjs': `module.exports = { app: 'server.js', env: { RELEASE: require('fs').readFileSync('name', 'utf8') } }`,
+      name: release,
+    }),
+    args: () => [],
+    options: inside,
+  },
+  '-r PACKAGE with chdir': {
+    files: preloaded('node_modules/pre/index.js'),
+    args: () => ['-r', 'pre', '--chdir', '/', 'server.js'],
+    options: inside,
+  },
+  '--import FILE': {
+    files: preloaded('pre.mjs'),
+    args: () => ['--import', './current/pre.mjs', 'current/server.js'],
+  },
+  'a preload in NODE_OPTIONS': {
+    files: preloaded('pre.cjs'),
+    args: () => ['current/server.js'],
+    options: ({ root, current }) => ({ cwd: root, env: { NODE_OPTIONS: `-r ${current}/pre.cjs` } }),
+  },
+  '--env-file': {
+    files: (release) => ({ 'server.js': app('process.env.RELEASE'), '.env': `RELEASE=${release}` }),
+    args: () => ['--node-args=--env-file=current/.env', 'current/server.js'],
+  },
+}
+
+async function deployThree(t: Test, { files, args, options, isHttp }: Way): Promise<void> {
+  const site = new Site(t)
+  site.link('one', files('one'))
+  const run = await site.start(['--kids', '1', ...args(site)], options?.(site))
+  const ask = async () => (await (isHttp ? bodyOf(run) : run.ask())).trim()
+  const reload = async () => {
+    t.match(await site.ctl('reload'), /^reloaded/)
+    await until(() => run.kids.length === 1, 'the old kid to end')
+  }
+  site.link('two', files('two'))
+  await site.ctl('kill 1')
+  t.equal(await ask(), 'one', 'a replacement kid stays with its release')
+  await reload()
+  t.equal(await ask(), 'two')
+  site.prune('one')
+  site.link('three', files('three'))
+  await reload()
+  t.equal(await ask(), 'three')
+  await run.stop(t)
+}
+
+for (const [name, way] of Object.entries(ways)) {
+  void test(`deploy by symlink: ${name}`, (t) => deployThree(t, way))
+}
+
+test('deploy by symlink: one of several servers restarts in the present release', async (t) => {
+  const site = new Site(t)
+  const files = (release: string) => ({
+    ...program(release),
+    'preforkd.config.mjs': `export default [{ name: 'a', app: 'server.js', kids: 1, listen: '127.0.0.1:0', control: 'off' }]`,
+  })
+  site.link('one', files('one'))
+  const run = new Run(t, [], site.inside)
+  const { pid } = await run.ready()
+  site.link('two', files('two'))
+  site.prune('one')
+  process.kill(pid, 'SIGKILL')
+  const { addresses } = await run.logged(/^ready: /, 2)
+  const { text } = await new Client(placeOf((addresses as string[])[0] ?? '')).outcome
+  t.equal(text, 'two')
+  await run.stop(t)
+})
