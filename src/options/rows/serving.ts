@@ -21,8 +21,8 @@ const addresses: Kind<Place | readonly Place[], readonly Readonly<ListenAddress>
   placeholder: 'ADDRESS',
   isList: true,
   read(given, called) {
-    if ([given].flat().join() === ofProgram) return []
     const places: unknown[] = Array.isArray(given) ? given : [given]
+    if (places.length === 1 && places[0] === ofProgram) return []
     if (places.length === 0 || !places.every(isPlace)) {
       return refuse(called, 'an address or a list of addresses', given)
     }

@@ -1,0 +1,20 @@
+/** Values that cannot even be converted to a string are refused with a usage error by every option. */
+
+import t from 'tap'
+import { checkOption } from '../../src/options/parse.js'
+import { optionNames } from '../../src/options/registry.js'
+import { refusal } from './refusal.js'
+
+const values = [Object.create(null), [Object.create(null)], Symbol('x'), [Symbol('x')], 1n, null]
+
+t.test('no option throws a TypeError for a value of the wrong type', async (t) => {
+  for (const name of optionNames) {
+    const check = (value: unknown) => refusal(() => checkOption(name, value, name))
+    t.doesNotThrow(() => values.map(check), name)
+  }
+})
+
+t.equal(
+  refusal(() => checkOption('listen', Object.create(null), 'listen')),
+  'listen must be an address or a list of addresses, not an object',
+)
