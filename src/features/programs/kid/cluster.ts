@@ -88,8 +88,8 @@ export class ProgramCluster {
     else if (type.startsWith(saidBy)) {
       const from = Number(type.slice(saidBy.length))
       this.#members?.hear(from, data)
-      // Who forks hears the others by its cluster alone.
-      if (from !== this.#role.id && !this.#hasForked) this.#emit(data)
+      // Who forks hears the others by its cluster alone. So does everybody for pm2's 'ready'.
+      if (from !== this.#role.id && !this.#hasForked && data !== 'ready') this.#emit(data)
     }
   }
 

@@ -105,7 +105,9 @@ export class Cluster implements Attached {
     const isToOne = type.startsWith(saidTo)
     if (!isToOne && type !== `${saidBy}${kid}`) return false
     const frame = [forwarded as Buffer]
-    const targets = isToOne ? this.#one(kid, Number(type.slice(saidTo.length))) : this.#all(kid)
+    const targets = isToOne
+      ? this.#one(kid, Number(type.slice(saidTo.length)))
+      : this.#all(kid, data)
     for (const target of targets) this.#channels.get(target)?.sendFrame(frame)
     if (!isToOne && targets.length === 0 && data !== 'ready') this.#warn(kid, data)
     return true
@@ -148,10 +150,13 @@ export class Cluster implements Attached {
     return this.#isPrimary(kid) && this.#isMember(to) ? [to] : []
   }
 
-  /** A message for the primary. If that serves like the others, all others get it too. */
-  #all(kid: number): number[] {
+  /**
+   * A message for the primary. If that serves like the others, all others get it too, except for
+   * pm2's 'ready', which is meant for the process manager.
+   */
+  #all(kid: number, data: unknown): number[] {
     const primary = this.#primary
-    const isPlain = primary?.isApart !== true
+    const isPlain = primary?.isApart !== true && data !== 'ready'
     return [...this.#channels.keys()].filter(
       (other) =>
         (other === primary?.number && this.#primaries.has(other)) ||
