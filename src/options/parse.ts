@@ -53,6 +53,8 @@ export function parseOptions(input: PreforkerOptions, cores = availableParalleli
     ...{ blocking: 'off', waitReady: 'off', proxyProtocol: 'off' },
     ...read,
     ...pool,
+    // Only a kid can say where its program listens, so even a pool on demand starts one.
+    startKids: read.listen.length === 0 ? Math.max(1, pool.startKids) : pool.startKids,
     serves: servesOf(given as Given),
     given: optionNames.filter((name) => Object.hasOwn(given, name)),
     keepAliveGiven: Object.hasOwn(given, 'keepAliveTimeout'),
