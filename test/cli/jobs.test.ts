@@ -30,6 +30,9 @@ async function work() {
 void work()
 `
 
+const noteRun = `import { appendFileSync } from 'node:fs'
+appendFileSync('done', 'ran\\n')`
+
 /** A directory with so many jobs, in which the worker runs. */
 function withJobs(deploy: Deploy, count: number): readonly string[] {
   mkdirSync(deploy.path('queue'))
@@ -74,4 +77,30 @@ test('a check does not run the program', async (t) => {
   const check = ['--check', '--listen', 'off', deploy.handler]
   t.equal(await printed(t, check, { cwd: deploy.directory }), 'configuration is fine\n')
   t.same(doneIn(deploy), [])
+})
+
+for (const [when, work] of [
+  ['after its work', 'setTimeout(() => {}, 1_500)'],
+  ['because its broker is down', "connect('no-broker.sock').on('error', () => {})"],
+]) {
+  test(`a worker whose event loop is empty ${when} exits and is replaced`, async (t) => {
+    const deploy = new Deploy(t, `import { connect } from 'node:net'\n${noteRun}\n${work}`)
+    const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
+    await until(() => doneIn(deploy).length >= 2, 'the worker to run again')
+    t.same(run.lines(/has run to its end/), [])
+    await run.stop(t)
+  })
+}
+
+test('a script that runs to its end when it is loaded runs once in each generation', async (t) => {
+  const deploy = new Deploy(
+    t,
+    `await new Promise((resolve) => setTimeout(resolve, 200))\n${noteRun}`,
+  )
+  const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
+  await run.logged(/^the program has run to its end/)
+  run.signal('SIGHUP')
+  await run.logged(/^the program has run to its end/, 2)
+  await run.stop(t)
+  t.same(doneIn(deploy), ['ran', 'ran'])
 })

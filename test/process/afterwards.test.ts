@@ -8,19 +8,26 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { bodyOf } from '../clients/http.js'
 import { within } from '../harness/processes.js'
-import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import {
+  fixture,
+  type Served,
+  type ServerOptions,
+  socketPath,
+  withServer,
+} from '../harness/served.js'
 
 /** Longer than the kernel and TLS have to say anything beside the answer, in milliseconds. */
 const slow = 500
 /** A service that answers a slow question after a while, and keeps its connections. */
 const sockets = new Set<Socket>()
-const service = createServer((socket) => {
+const answer = (socket: Socket) => {
   sockets.add(socket.on('error', () => {}))
   socket.on('data', (question) => {
     if (String(question) === 'quick') socket.write('done')
-    else setTimeout(() => socket.write('done'), slow).unref()
+    else if (String(question) === 'slow') setTimeout(() => socket.write('done'), slow).unref()
   })
-}).listen(0, '127.0.0.1')
+}
+const service = createServer(answer).listen(0, '127.0.0.1')
 const certificate = fixture('listening/localhost.pem')
 const pem = readFileSync(certificate)
 const secureService = createSecureServer({ key: pem, cert: pem }, (_request, response) => {
@@ -36,9 +43,12 @@ function withWorker(
 ): void {
   const ports = [service, secureService].map((each) => String((each.address() as AddressInfo).port))
   let file = ''
+  let unixService: Server | undefined
   const all = (t: Test) => {
     file = join(t.testdir({ done: '' }), 'done')
-    const app = { app: fixture('listening/afterwards.js'), appArgs: [file, ...ports] }
+    const path = socketPath(t)
+    unixService = createServer(answer).listen(path)
+    const app = { app: fixture('listening/afterwards.js'), appArgs: [file, ...ports, path] }
     // The limits of a server run in wall time, which a busy machine uses up.
     const patient = { readyTimeout: 120_000, stopTimeout: 300_000 }
     return { ...app, ...patient, env: { NODE_EXTRA_CA_CERTS: certificate }, kids: 1, ...options }
@@ -49,6 +59,7 @@ function withWorker(
       return readFileSync(file, 'utf8').split('\n').filter(Boolean).sort()
     })
     for (const socket of sockets) socket.destroy()
+    unixService?.close()
   })
 }
 
@@ -57,7 +68,9 @@ const isAsked: Record<string, Server> = {
   ...{ socket: service, 'next question': service, 'unread answer': service },
   ...{ https: secureService, fetch: secureService },
 }
-for (const what of ['timer', 'steps', 'file', 'computes', ...Object.keys(isAsked)]) {
+const timers = ['timer', 'callback', 'promisified', 'scheduler', 'steps']
+const others = ['file', 'computes', 'child process', 'unix socket']
+for (const what of [...timers, ...others, ...Object.keys(isAsked)]) {
   withWorker(
     `what a program does after its response is finished: ${what}`,
     {},
@@ -65,19 +78,54 @@ for (const what of ['timer', 'steps', 'file', 'computes', ...Object.keys(isAsked
       const asked = isAsked[what] && once(isAsked[what], 'connection')
       t.equal(await bodyOf(served, encodeURI(`/${what}`)), 'accepted')
       if (asked) await within(asked, 'the program to ask the service')
+      // Not by a stop, which gives timers only 2 s: a busy machine may use that up.
+      await served.server.reload()
+      await served.event('gone')
       t.same(await done(), [what])
     },
   )
 }
 
 withWorker(
-  'what comes again, or is too far away, holds up nobody',
+  'loops, intervals, idle handles and long-lived child processes do not delay a drain',
   { stopTimeout: 3_600_000 },
   async (t, served, done) => {
-    for (const path of ['again', 'interval', 'profile', 'socket']) await bodyOf(served, `/${path}`)
+    for (const path of ['idle', 'profile', 'socket']) await bodyOf(served, `/${path}`)
+    await served.server.reload()
+    await served.event('gone')
     t.same(await done(), ['socket'])
   },
 )
+
+withWorker('a replaced kid waits for a timer for longer than 2 s', {}, async (t, served, done) => {
+  await bodyOf(served, '/long%20timer')
+  await served.server.reload()
+  await served.event('gone')
+  t.same(await done(), ['long timer'])
+})
+
+const cutTimer = /^the program must end although .*: a timer$/
+
+withWorker(
+  'a stop cuts a forgotten timer, and logs it',
+  { logs: [cutTimer] },
+  async (t, served, done) => {
+    await bodyOf(served, '/forgotten%20timer')
+    t.same(await done(), [])
+  },
+)
+
+for (const [title, options] of [
+  ['with reloadStep 0', { reloadStep: 0, logs: [cutTimer] }],
+  ['if it is due after leaveTimeout', { leaveTimeout: 100_000, logs: [cutTimer] }],
+] as const) {
+  withWorker(`a reload does not wait for a timer ${title}`, options, async (t, served, done) => {
+    await bodyOf(served, '/forgotten%20timer')
+    await served.server.reload()
+    await served.event('gone')
+    t.same(await done(), [])
+  })
+}
 
 withWorker(
   'what is cut is named',

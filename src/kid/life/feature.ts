@@ -45,7 +45,7 @@ export interface Serving {
   /** The kid is up. Returns whether it takes connections. */
   readonly up?: () => boolean
   /** Settles when the app has done what it does after its responses, or when the time has come. */
-  readonly finish?: ((latest: number) => Promise<void>) | undefined
+  readonly finish?: (() => Promise<void>) | undefined
   /** Ends the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
 }

@@ -53,13 +53,15 @@ export class OwnKid {
   /** Whether the parent has heard, or is about to hear, that the kid is up. */
   isUp = false
   hasEnded = false
+  /** Whether the whole server stops. */
+  isStopping = false
+  /** When a draining kid signals its program even if work is pending, to leave it time to exit. */
+  workDeadline = Number.POSITIVE_INFINITY
   readonly #detached: DetachedConnections
   readonly #drain = new AbortController()
   #quits = false
   #isInterrupted = false
   #isTermed = false
-  /** When a leaving kid tells its program to end, whatever that still does: it needs the rest of its time for that. */
-  #latest = Number.POSITIVE_INFINITY
   /** How long a kid that is told to leave may take. */
   #timeToLeave: number
   #asked: Promise<unknown> | undefined
@@ -85,6 +87,7 @@ export class OwnKid {
       },
       closing: () => this.connections.crowd.close(),
       hurry: () => {
+        this.isStopping = true
         this.#timeToLeave = settings.stopTimeout
         if (this.#drain.signal.aborted) this.#leaveInTime('drain')
       },
@@ -150,7 +153,7 @@ export class OwnKid {
 
   #leaveInTime(reason: string): void {
     const time = this.#timeToLeave
-    this.#latest = Math.min(this.#latest, performance.now() + time - timeToEnd(time))
+    this.workDeadline = Math.min(this.workDeadline, performance.now() + time - timeToEnd(time))
     this.#detached.terminateAll(reason, time * partForLongOnes)
   }
 
@@ -207,7 +210,7 @@ export class OwnKid {
     const { connections } = this
     if (this.hasEnded || this.#asked !== undefined || connections.sockets.size === 0) return
     if (!this.#hears) return
-    if (connections.areResting || performance.now() >= this.#latest) this.#sayGoodbye()
+    if (connections.areResting || performance.now() >= this.workDeadline) this.#sayGoodbye()
     else setTimeout(() => this.#awaitRest(), lookEvery).unref()
   }
 
@@ -244,7 +247,7 @@ export class OwnKid {
     // Without clients there are no responses. The program hears at once that it must end, and finishes its job itself.
     if (this.#isJob && this.#hears) return Promise.resolve()
     this.#finished ??= this.#tried('the work of the program is not known', () =>
-      this.service?.finish?.(this.#latest),
+      this.service?.finish?.(),
     )
     return this.#finished
   }

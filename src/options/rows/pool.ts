@@ -84,7 +84,7 @@ export const poolRows = {
     usually: 'a quarter of the pool, at least 1',
     meaning:
       'How many new kids a reload starts at a time. For each that is up, an old one leaves. With 0, a new kid starts only when the old one has ended: for an app that can run only once. With all, all clients go to the new release at the same moment.',
-    readers: ['core'],
+    readers: ['core', 'kid'],
   },
   warmupDelay: {
     kind: durationOrOff,

@@ -3,7 +3,6 @@
 import { EventEmitter, once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
 import type { Server, Socket } from 'node:net'
-import { setTimeout as delay } from 'node:timers/promises'
 import { type Held, slotOf } from '../../../kid/kernel/contract.js'
 import type {
   Handler,
@@ -26,6 +25,7 @@ import { encrypts, speaksHttp } from '../../http/server/kinds.js'
 import { AppConnection } from './app-connection.js'
 import { ProgramCluster, type Role } from './cluster.js'
 import { listenFor, programOf } from './exported.js'
+import { exitWhenIdle } from './job.js'
 import { noticeMcp } from './mcp.js'
 import type { Claims } from './places.js'
 import { type Listening, Servers } from './servers.js'
@@ -61,7 +61,8 @@ export class App {
   readonly #attached = new WeakMap<Server, ReturnType<typeof attach>>()
   /** Set when the features of the kid have begun. */
   #handling: Handling | undefined
-  #work: UnfinishedWork | undefined
+  readonly #work: UnfinishedWork | undefined
+  #isUp = false
   /** The first connection has come. */
   #serves = false
   #hasForked = false
@@ -75,6 +76,7 @@ export class App {
     this.#own = own
     this.#claims = claims
     this.#role = role
+    this.#work = new UnfinishedWork(own, this.#ports)
     // Any number of connections may wait until the program listens again.
     this.#news.setMaxListeners(0)
     this.#servers = new Servers(claims, {
@@ -102,8 +104,12 @@ export class App {
   async listens(): Promise<Serving> {
     await this.#handle((socket, kid) => this.#begin(socket as ConnectionSocket, kid))
     for (const { server } of this.#byPlace.values()) this.#prepare(server)
-    if (!this.#hasClients) await programOf(process.argv[1] ?? '', this.#own.load)
-    else if (this.#byPlace.size === 0) this.#serveExport().catch(complain)
+    let startJob = () => {}
+    if (!this.#hasClients) {
+      await programOf(process.argv[1] ?? '', this.#own.load)
+      // Under node, the processes that it has forked would keep a primary alive.
+      startJob = exitWhenIdle(this.#own, () => this.#hasForked)
+    } else if (this.#byPlace.size === 0) this.#serveExport().catch(complain)
     if (!this.#claims.areComplete && !this.#hasForked) {
       if (this.#byPlace.size > 0) this.#awaitMore()
       await once(this.#news, 'complete')
@@ -115,11 +121,13 @@ export class App {
       serve: (fd, kid) => this.#serve(fd, kid),
       hooks: { setup, teardown },
       up: () => {
-        this.#work = new UnfinishedWork(this.#ports)
+        this.#isUp = true
+        this.#work?.onUp()
+        startJob()
         void this.#forked.then(() => this.#own.tell({ type: 'primary' }))
         return !this.#hasForked
       },
-      finish: async (latest) => this.#work?.finish(latest, this.#own.handle.log),
+      finish: async () => (this.#isUp ? this.#work?.finish() : undefined),
     }
   }
 
@@ -158,8 +166,12 @@ export class App {
     const module = await programOf(path, this.#own.load).catch(() => undefined)
     const exported = module?.default
     const protocol = protocolOf(exported)
-    if (protocol === undefined) return
-    await delay(listensWithin)
+    if (protocol === undefined || this.#byPlace.size > 0) return
+    await new Promise((resolve) => {
+      const timer = setTimeout(resolve, listensWithin)
+      // A pending timer would be taken for one of the program's.
+      this.#news.once('complete', () => resolve(clearTimeout(timer)))
+    })
     if (this.#byPlace.size > 0 || this.#hasForked) return
     this.#exported = module
     if (protocol === 'tcp') await this.#handle(exported as Handler)
@@ -172,6 +184,7 @@ export class App {
 
   /** Takes over an accepted descriptor. */
   #serve(fd: number, kid: Kid): Held {
+    if (!this.#serves) this.#work?.onFirstClient()
     this.#serves = true
     const server = this.#listeningAt(kid.listener)?.server
     return new AppConnection(fd, kid, this.#handling as Handling, server)
@@ -241,7 +254,7 @@ export class App {
 
   #onClosed({ places }: Listening): void {
     for (const { number } of places) this.#byPlace.delete(number)
-    if (this.#byPlace.size > 0 || this.#work === undefined) return
+    if (this.#byPlace.size > 0 || !this.#isUp) return
     // A kid whose program listens nowhere is of no use.
     void this.#listensAgain().then((again) => {
       if (!again) this.#recycle()
@@ -249,7 +262,7 @@ export class App {
   }
 
   #recycle(): void {
-    if (this.#work !== undefined) this.#own.handle.recycle()
+    if (this.#isUp) this.#own.handle.recycle()
   }
 
   /** Settles when the program listens again, or with false when it has had its time for that. */

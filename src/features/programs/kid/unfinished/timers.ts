@@ -1,113 +1,139 @@
-/** Finds the timers of a program, of which Node.js only tells how many there are. Used when a kid is to leave. */
+/** Finds the pending one-shot timers of a program. Node.js itself only reports how many exist. */
 
-import { Session } from 'node:inspector'
+import { syncBuiltinESMExports } from 'node:module'
+import timers from 'node:timers'
+import timerPromises from 'node:timers/promises'
 
-/** A timer of Node.js, with what it keeps of it. Times are those of its event loop, in milliseconds. */
-export interface Timer {
+/*
+ * Node.js keeps all timers with the same delay in one circular list, and a new timer links to the
+ * head of its list. So it is enough to remember these heads: no timer and no closure is retained,
+ * and clearTimeout(), unref() and refresh() need no wrapper.
+ */
+interface Link {
+  readonly _idleNext: Link | null
+  readonly _idlePrev: Link | null
+}
+
+/** The fields of a Timeout object. Times are milliseconds on the clock of the event loop. */
+interface Timer extends Link {
   hasRef(): boolean
-  readonly _destroyed: boolean
   /** Set for an interval. */
   readonly _repeat: number | null
   readonly _idleStart: number
   readonly _idleTimeout: number
-  readonly _onTimeout: unknown
+  readonly _onTimeout: () => void
 }
 
-/** Where the debugger leaves what it has found. */
-const found = Symbol.for('preforkd.timers')
+type AnyFunction = (...args: unknown[]) => unknown
+
+const nativeSetTimeout = timers.setTimeout
+const noop = () => {}
+
+/** Node.js replaces a longer delay by 1 ms. */
+const maxDelayMs = 2 ** 31 - 1
+/** Empty lists are dropped when there are this many more lists than twice those in use. */
+const pruneSlack = 256
+
+export class Timers {
+  readonly #lists = new Set<Link>()
+  #pruneAt = pruneSlack
+  /** How many timers of each signature belong to the program's background loops. */
+  #background = new Map<string, number>()
+
+  /** Wraps every form of setTimeout. Call it before the program runs. */
+  constructor() {
+    const isSame = globalThis.setTimeout === timers.setTimeout
+    const onTimer = (timer: unknown) => this.#remember(timer as Link | undefined)
+    wrap(timers, 'setTimeout', onTimer)
+    if (isSame) Reflect.set(globalThis, 'setTimeout', timers.setTimeout)
+    else wrap(globalThis, 'setTimeout', onTimer)
+    // A promise hides its timer, but another timer with the same delay joins the same list.
+    const onPromise = (_: unknown, [delay]: unknown[]) => {
+      const probe = nativeSetTimeout(noop, typeof delay === 'number' ? clampDelay(delay) : 1)
+      onTimer(probe)
+      clearTimeout(probe)
+    }
+    wrap(timerPromises, 'setTimeout', onPromise)
+    wrap(Object.getPrototypeOf(timerPromises.scheduler), 'wait', onPromise)
+    syncBuiltinESMExports()
+  }
+
+  /**
+   * The timers that are pending now belong to no request. Cron libraries and polling loops set
+   * them again and again, so as many timers with the same signature are ignored from now on.
+   */
+  markBackground(): void {
+    const background = new Map<string, number>()
+    for (const timer of this.#pending(Number.POSITIVE_INFINITY)) {
+      const signature = signatureOf(timer)
+      background.set(signature, (background.get(signature) ?? 0) + 1)
+    }
+    this.#background = background
+  }
+
+  /** Counts the timers that are work and are due within `withinMs`, up to `max`. */
+  count(withinMs: number, max: number): number {
+    const background = new Map(this.#background)
+    let count = 0
+    for (const timer of this.#pending(loopTime() + withinMs)) {
+      const signature = signatureOf(timer)
+      const ignored = background.get(signature) ?? 0
+      if (ignored > 0) background.set(signature, ignored - 1)
+      else if (++count === max) break
+    }
+    return count
+  }
+
+  /** The ref'd one-shot timers that are due by a time of the event loop. */
+  *#pending(dueBy: number): Generator<Timer> {
+    for (const list of this.#lists) {
+      // From the oldest timer to the newest, which is the order in which they are due.
+      for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {
+        const timer = link as Timer
+        if (timer._idleStart + timer._idleTimeout > dueBy) break
+        if (timer._repeat === null && timer.hasRef()) yield timer
+      }
+    }
+  }
+
+  #remember(timer: Link | undefined): void {
+    const list = timer?._idlePrev
+    // A preloaded module may have replaced setTimeout by something else.
+    if (!list) return
+    this.#lists.add(list)
+    if (this.#lists.size < this.#pruneAt) return
+    for (const each of this.#lists) if (each._idleNext === each) this.#lists.delete(each)
+    this.#pruneAt = 2 * this.#lists.size + pruneSlack
+  }
+}
+
+/** Replaces a method by one that also calls `after`. Its name and `promisify.custom` stay. */
+function wrap(owner: object, name: string, after: (result: unknown, args: unknown[]) => void) {
+  const original = Reflect.get(owner, name) as AnyFunction
+  function wrapper(this: unknown, ...args: unknown[]): unknown {
+    const result = Reflect.apply(original, this, args)
+    after(result, args)
+    return result
+  }
+  Object.defineProperties(wrapper, Object.getOwnPropertyDescriptors(original))
+  Reflect.set(owner, name, wrapper)
+}
+
+function clampDelay(delayMs: number): number {
+  return delayMs >= 1 && delayMs <= maxDelayMs ? delayMs : 1
+}
 
 /**
- * All timers that the process has. This looks through the whole heap, which takes 0.05 s, and 1 s more for every 100 MB. To note
- * each timer when it is set would cost each request.
+ * What the timers of one loop have in common: the source of their callback. A bound function has
+ * only a name, and the `resolve` of a promise not even that, so its delay has to do.
  */
-export function findTimers(): Timer[] {
-  const place = globalThis as { [found]?: unknown }
-  const session = new Session()
-  session.connect()
-  try {
-    place[found] = Object.getPrototypeOf(setTimeout(() => {}, 0).unref())
-    const at = `globalThis[Symbol.for('${found.description}')]`
-    const { result } = ask<Evaluated>(session, 'Runtime.evaluate', { expression: at })
-    const { objects } = ask<{ objects: Found }>(session, 'Runtime.queryObjects', {
-      prototypeObjectId: result.objectId,
-    })
-    ask(session, 'Runtime.callFunctionOn', {
-      objectId: objects.objectId,
-      functionDeclaration: `function () { ${at} = this }`,
-    })
-    return place[found] as Timer[]
-  } finally {
-    delete place[found]
-    session.disconnect()
-  }
+function signatureOf({ _onTimeout: callback, _idleTimeout: delayMs }: Timer): string {
+  const source = Function.prototype.toString.call(callback)
+  return source.endsWith('[native code] }') ? callback.name || `${delayMs}` : source
 }
 
-interface Found {
-  readonly objectId: string
-}
-interface Evaluated {
-  readonly result: Found
-}
-
-/** The debugger of this process answers before the call returns. */
-function ask<Answer>(session: Session, method: string, parameters: object): Answer {
-  let answer: unknown
-  let failure: Error | null = null
-  session.post(method, parameters, (error, result) => {
-    failure = error
-    answer = result
-  })
-  if (failure !== null) throw failure
-  return answer as Answer
-}
-
-/** Whether a timer will still run, and keeps the process alive until then. */
-export function isSet(timer: Timer): boolean {
-  return !timer._destroyed && timer.hasRef()
-}
-
-/** How many timers keep the process alive. */
-export function countTimers(): number {
-  return process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
-}
-
-/** The time of the event loop. */
-export function loopTime(): number {
-  return (setTimeout(() => {}, 1).unref() as unknown as Timer)._idleStart
-}
-
-/** Tells timers that work waits for from those that only come again and again. */
-export class Timers {
-  /** How many there were before the first client. They belong to no request. */
-  readonly #before = countTimers()
-  #awaited: Timer[] = []
-  #others: Timer[] = []
-  /** What timers have called that were set before. A timer that calls the same is an interval by another name. */
-  #called = new WeakSet<object>()
-  #nextSearch = 0
-
-  /** How many timers there are for which work waits that can end within `left` milliseconds. */
-  count(left: number): number {
-    const all = countTimers()
-    const rest = all - this.#others.filter(isSet).length
-    if (all <= this.#before || rest <= 0) return 0
-    const now = performance.now()
-    if (this.#awaited.some(isSet) || now < this.#nextSearch) return rest
-    this.#search(loopTime() + left)
-    // A search takes a tenth of the time at most.
-    this.#nextSearch = now + Math.max(1_000, 10 * (performance.now() - now))
-    return this.#awaited.length
-  }
-
-  #search(latest: number): void {
-    const timers = findTimers().filter(isSet)
-    const isAwaited = (timer: Timer) => {
-      const { _repeat, _idleStart, _idleTimeout, _onTimeout } = timer
-      const comesAgain = _repeat !== null || this.#called.has(_onTimeout as object)
-      return !comesAgain && _idleStart + _idleTimeout <= latest
-    }
-    this.#awaited = timers.filter(isAwaited)
-    this.#others = timers.filter((timer) => !this.#awaited.includes(timer))
-    for (const { _onTimeout } of this.#awaited) this.#called.add(_onTimeout as object)
-  }
+function loopTime(): number {
+  const probe = nativeSetTimeout(noop, 1)
+  clearTimeout(probe)
+  return (probe as unknown as Timer)._idleStart
 }

@@ -1,17 +1,23 @@
-/** Finds out what a program still works on after its responses: mail, webhooks, pictures. Used when a kid is to leave. */
+/** Waits for what a program does after its responses, such as mail and webhooks, when its kid drains. */
 
+import { subscribe } from 'node:diagnostics_channel'
 import { url } from 'node:inspector'
-import type { Logger } from 'pino'
+import type { OwnKid } from '../../../../kid/life/own-kid.js'
 import { placeOf } from '../../../../system/sockets/client-name.js'
 import { type Awaited, awaitedAnswers } from '../../system/awaited.js'
 import { busyTime, hasBusyThread } from '../../system/busy-time.js'
+import { ChildProcesses } from './child-processes.js'
 import { OwnRequests } from './requests.js'
+import { OutboundSockets } from './sockets.js'
 import { Timers } from './timers.js'
 
-/** How often, in milliseconds, to look. */
-const lookEvery = 50
-/** If threads compute for this part of the time, the process works. Those of Node.js do not tell what they do. */
-const computes = 0.2
+const pollIntervalMs = 50
+/** How long timers may delay a kid whose exit others wait for. `docker stop` allows 10 s in all. */
+const hurriedTimersMs = 2_000
+/** Counting stops here, so that a million cache timers do not stall the event loop. */
+const maxCountedTimers = 1_000
+/** The process computes if its threads are busy for this share of the time. */
+const minBusyShare = 0.2
 
 /** Requests to the system for files, names and connections. */
 const isRequest = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
@@ -23,77 +29,131 @@ interface Work {
 }
 
 export class UnfinishedWork {
+  readonly #kid: OwnKid
   /** The ports at which clients reach the program. It may listen at more later. */
   readonly #ports: ReadonlySet<number>
   readonly #timers = new Timers()
+  readonly #sockets = new OutboundSockets()
+  readonly #children = new ChildProcesses()
   readonly #requests = new OwnRequests()
-  /** On these the program waited before its first client: for news, not for an answer. */
-  readonly #before: ReadonlySet<string>
-  #busy = 0
-  #lookedAt = 0
+  /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
+  #subscriptions: ReadonlySet<string> = new Set()
+  #drainingSince = 0
+  /** The last response, or the start of draining if that is later. */
+  #lastResponseAt = 0
+  #sampler: NodeJS.Timeout | undefined
 
-  /** Call it before the first client. */
-  constructor(ports: ReadonlySet<number>) {
+  /** Call it before the program runs. */
+  constructor(kid: OwnKid, ports: ReadonlySet<number>) {
+    this.#kid = kid
     this.#ports = ports
-    this.#before = new Set(awaitedAnswers().map(nameOf))
+    kid.parts.signal.addEventListener('abort', () => this.#onDrain())
   }
 
-  /**
-   * Settles when nothing is left. What is left at `latest` is cut, and logged. What comes again and again, and connections that
-   * wait for a next question, are no work.
-   */
-  async finish(latest: number, log: Logger): Promise<void> {
-    const rest = await this.#restAt(latest)
+  /** The kid is up. What is pending now runs in the background for ever, and is not waited for. */
+  onUp(): void {
+    this.#subscriptions = new Set(awaitedAnswers().map(nameOf))
+    this.#sockets.markBackground()
+    this.#timers.markBackground()
+    this.#children.markBackground()
+  }
+
+  /** By now more of the background loops have begun, and more timers of the startup have fired. */
+  onFirstClient(): void {
+    this.#timers.markBackground()
+    this.#children.markBackground()
+  }
+
+  /** Settles when no work is left that can end in time. Logs the work that is cut. */
+  async finish(): Promise<void> {
+    clearInterval(this.#sampler)
+    const rest = [
+      ...(await this.#waitForWork()),
+      describeTimers(this.#timers.count(Number.POSITIVE_INFINITY, maxCountedTimers)),
+      ...this.#children.startedSince(0).map((file) => one(`the child process ${file}`)),
+    ].filter(({ count }) => count > 0)
     if (rest.length === 0) return
     const cut = rest.reduce((sum, { count }) => sum + count, 0)
-    const names = rest.map(({ what }) => what).join(', ')
-    log.warn({ cut }, `the program must end although it still works after its responses: ${names}`)
+    const names = [...new Set(rest.map(({ what }) => what))].join(', ')
+    const text = `the program must end although it still works after its responses: ${names}`
+    this.#kid.handle.log.warn({ cut }, text)
   }
 
-  async #restAt(latest: number): Promise<Work[]> {
-    for (;;) {
-      // Not before: to look takes time itself.
-      this.#computes()
-      const since = performance.now()
-      await new Promise((resolve) => setTimeout(resolve, lookEvery).unref())
-      const isComputing = this.#computes()
-      const left = latest - performance.now()
-      const found = this.#look(Math.max(0, left), since)
-      if (left <= 0 || (found.length === 0 && !isComputing)) return found
+  #onDrain(): void {
+    const noteResponse = () => {
+      this.#lastResponseAt = performance.now()
     }
+    noteResponse()
+    this.#drainingSince = this.#lastResponseAt
+    subscribe('http.server.response.finish', noteResponse)
+    // Other protocols do not report their responses, but hold a slot until then.
+    const sample = () => this.#kid.loop.book.working > 0 && noteResponse()
+    this.#sampler = setInterval(sample, pollIntervalMs).unref()
+  }
+
+  /** Returns the I/O and the computation that are still going on at the deadline. */
+  async #waitForWork(): Promise<Work[]> {
+    for (;;) {
+      // Only the pause is measured, because polling takes CPU time itself.
+      const busyBefore = busyTime()
+      const since = performance.now()
+      await new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref())
+      const busyShare = (busyTime() - busyBefore) / (performance.now() - since)
+      const isComputing = busyShare > minBusyShare || hasBusyThread()
+      const work = [...this.#pendingIo(since), ...(isComputing ? [one('a computation')] : [])]
+      if (performance.now() >= this.#kid.workDeadline) return work
+      if (work.length === 0 && !this.#awaitsChild() && !this.#awaitsTimer()) return []
+    }
+  }
+
+  #awaitsTimer(): boolean {
+    const { workDeadline, isStopping, inheritance } = this.#kid
+    const isHurried = isStopping || inheritance.settings.reloadStep === 0
+    const hurriedDeadline = this.#lastResponseAt + hurriedTimersMs - 2 * pollIntervalMs
+    const deadline = isHurried ? Math.min(workDeadline, hurriedDeadline) : workDeadline
+    const leftMs = deadline - performance.now()
+    return leftMs > 0 && this.#timers.count(leftMs, 1) > 0
+  }
+
+  /** A child that has run for longer than the kid may wait is taken for a long-lived helper. */
+  #awaitsChild(): boolean {
+    const maxAgeMs = this.#kid.workDeadline - this.#drainingSince
+    return this.#children.startedSince(this.#drainingSince - maxAgeMs).length > 0
   }
 
   /** `since`: the event loop has read all that had come by then. */
-  #look(left: number, since: number): Work[] {
-    const timers = this.#timers.count(left)
+  #pendingIo(since: number): Work[] {
     const requests = process.getActiveResourcesInfo().filter((kind) => isRequest.test(kind)).length
-    // The parent looks into a kid that hangs.
-    const ofDebugger = Number(new URL(url() ?? 'ws://none').port)
-    const awaited = [...awaitedAnswers(since), ...this.#requests.awaited]
-    const answers = new Map(awaited.map((each) => [nameOf(each), each]))
-    for (const [name, { localPort }] of answers) {
-      if (this.#ports.has(localPort) || localPort === ofDebugger || this.#before.has(name))
-        answers.delete(name)
-    }
+    // The parent inspects a kid that hangs.
+    const debuggerPort = Number(new URL(url() ?? 'ws://none').port)
+    const unreferenced = new Set(
+      this.#sockets.unreferenced.map(({ localPort = 0, remoteAddress = '', remotePort = 0 }) =>
+        nameOf({ localPort, remoteHost: remoteAddress, remotePort }),
+      ),
+    )
+    // A library may unref the connection of a request, as fetch() does.
+    const awaited = [
+      ...awaitedAnswers(since).filter((each) => !unreferenced.has(nameOf(each))),
+      ...this.#requests.awaited,
+    ].filter(({ localPort }) => !this.#ports.has(localPort) && localPort !== debuggerPort)
+    const answers = [...new Map(awaited.map((each) => [nameOf(each), each]))]
+      .filter(([name]) => !this.#subscriptions.has(name))
+      .map(([, { remoteHost, remotePort }]) => placeOf(remoteHost, remotePort))
+    const paths = this.#sockets.awaitedPaths.map((path) => `unix:${path}`)
     return [
-      { what: timers === 1 ? 'a timer' : `${timers} timers`, count: timers },
-      { what: 'files, names or new connections', count: requests },
-      ...[...answers.values()].map(({ remoteHost, remotePort }) => ({
-        what: `an answer of ${placeOf(remoteHost, remotePort)}`,
-        count: 1,
-      })),
-    ].filter(({ count }) => count > 0)
+      ...(requests > 0 ? [{ what: 'files, names or new connections', count: requests }] : []),
+      ...[...answers, ...paths].map((peer) => one(`an answer of ${peer}`)),
+    ]
   }
+}
 
-  /** Whether the process has computed for much of the time since the last call. */
-  #computes(): boolean {
-    const now = performance.now()
-    const busy = busyTime()
-    const part = (busy - this.#busy) / (now - this.#lookedAt)
-    this.#busy = busy
-    this.#lookedAt = now
-    return part > computes || hasBusyThread()
-  }
+function one(what: string): Work {
+  return { what, count: 1 }
+}
+
+function describeTimers(count: number): Work {
+  const more = count === maxCountedTimers ? ' or more' : ''
+  return { what: count === 1 ? 'a timer' : `${count}${more} timers`, count }
 }
 
 function nameOf({ localPort, remoteHost, remotePort }: Awaited): string {

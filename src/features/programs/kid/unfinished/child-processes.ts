@@ -1,0 +1,46 @@
+/** Tracks the child processes that a program starts for its requests. */
+
+import type { ChildProcess } from 'node:child_process'
+import { subscribe } from 'node:diagnostics_channel'
+
+/** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
+const outputGraceMs = 100
+
+export class ChildProcesses {
+  /** When each was started. */
+  readonly #running = new Map<ChildProcess, number>()
+
+  /** Children that were started before this call are long-lived helpers, and are not tracked. */
+  constructor() {
+    subscribe('child_process', (message) => {
+      const { process: child } = message as { process: ChildProcess }
+      // Node.js publishes the object before it spawns, which may fail.
+      process.nextTick(() => this.#track(child))
+    })
+  }
+
+  /** Children that are running now belong to no request either. */
+  markBackground(): void {
+    this.#running.clear()
+  }
+
+  /** The commands of the ref'd children that were started at `since` or later. */
+  startedSince(since: number): string[] {
+    return [...this.#running]
+      .filter(([child, startedAt]) => startedAt >= since && hasRef(child))
+      .map(([child]) => child.spawnfile)
+  }
+
+  #track(child: ChildProcess): void {
+    if (child.pid === undefined) return
+    this.#running.set(child, performance.now())
+    const forget = () => this.#running.delete(child)
+    child.once('close', forget)
+    child.once('exit', () => setTimeout(forget, outputGraceMs).unref())
+  }
+}
+
+function hasRef(child: ChildProcess): boolean {
+  const handle = Reflect.get(child, '_handle') as { hasRef(): boolean } | null
+  return handle?.hasRef() ?? true
+}

@@ -1,0 +1,86 @@
+/** Tracks the outbound sockets of a program, for what TCP_INFO cannot say about them. */
+
+import { Socket } from 'node:net'
+
+interface Outbound {
+  /** Set for a Unix socket. */
+  readonly path: string | undefined
+  /** `bytesRead` at the last write to a Unix socket. */
+  readAtWrite?: number
+}
+
+interface Handle {
+  hasRef?(): boolean
+  /** The TCP handle beneath TLS. */
+  readonly _parent?: Handle
+}
+
+export class OutboundSockets {
+  readonly #sockets = new Map<Socket, Outbound>()
+  readonly #subscriptions = new WeakSet<Socket>()
+
+  /** Wraps `connect()`. Call it before the program runs: database pools connect at startup. */
+  constructor() {
+    const { connect } = Socket.prototype
+    const track = (socket: Socket, args: unknown[]) => this.#track(socket, pathOf(args))
+    Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
+      const result = Reflect.apply(connect, this, args)
+      track(this, args)
+      return result
+    }
+  }
+
+  /** Unix sockets that already wait now, before the first client, wait for events. */
+  markBackground(): void {
+    for (const [socket, outbound] of this.#sockets) {
+      if (awaitsAnswer(socket, outbound)) this.#subscriptions.add(socket)
+    }
+  }
+
+  /** The paths of the Unix sockets on which the program has written last. */
+  get awaitedPaths(): string[] {
+    return [...this.#sockets]
+      .filter(([socket, its]) => awaitsAnswer(socket, its) && !this.#subscriptions.has(socket))
+      .map(([, { path }]) => `${path}`)
+  }
+
+  /** The sockets that would not keep plain `node` alive. */
+  get unreferenced(): Socket[] {
+    return [...this.#sockets.keys()].filter(isUnreferenced)
+  }
+
+  #track(socket: Socket, path: string | undefined): void {
+    if (this.#sockets.has(socket)) return
+    const outbound: Outbound = { path }
+    this.#sockets.set(socket, outbound)
+    socket.once('close', () => this.#sockets.delete(socket))
+    if (path === undefined) return
+    for (const name of ['_write', '_writev'] as const) {
+      const write = Reflect.get(Object.getPrototypeOf(socket), name)
+      const value = (...args: unknown[]) => {
+        outbound.readAtWrite = socket.bytesRead
+        return Reflect.apply(write, socket, args)
+      }
+      Object.defineProperty(socket, name, { value, writable: true, configurable: true })
+    }
+  }
+}
+
+/** A socket that nobody reads, such as one to a log collector, gets no answers. */
+function awaitsAnswer(socket: Socket, { readAtWrite }: Outbound): boolean {
+  if (readAtWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
+  if (socket.writableLength > 0) return true
+  return socket.readable && socket.readableFlowing !== null && socket.bytesRead === readAtWrite
+}
+
+function isUnreferenced(socket: Socket): boolean {
+  const handle = Reflect.get(socket, '_handle') as Handle | null
+  return (handle?._parent ?? handle)?.hasRef?.() === false
+}
+
+/** The path in the arguments of `connect()`. `net.connect()` passes them as one array. */
+function pathOf(args: unknown[]): string | undefined {
+  const [first] = args.flat()
+  if (typeof first === 'string') return Number(first) >= 0 ? undefined : first
+  return (first as { path?: string | null } | null | undefined)?.path || undefined
+}
