@@ -69,7 +69,7 @@ export function takeCensus({ kids, listeners }: State) {
       leaving++
       continue
     }
-    hasPrimary ||= isKept && kid.isPrimary
+    hasPrimary ||= isKept && kid.isPrimary && !kid.isCanary
     if (kid.isApart) continue
     const blocked = isBlocked(kid)
     const isFree = stage === 'up' && order === undefined && !isFull(kid) && !blocked
@@ -83,6 +83,7 @@ export function takeCensus({ kids, listeners }: State) {
       lateRoom += Math.max(0, kid.slots - kid.held)
     } else if (order?.isStanding === false) ordered++
     else if (order === undefined && kid.stretches) stretching++
+    if (kid.isCanary) continue
     if (!isKept) {
       hasOutgoing ||= !isOnItsLast(kid)
       continue

@@ -1,5 +1,6 @@
 /** Finds what is due, and acts on it. Asked at the start of every turn. */
 
+import { settingsOfKid } from './canary/canary-kids.js'
 import { dueOf } from './census.js'
 import { ping } from './kids/hanging.js'
 import type { Kid } from './kids/kid-record.js'
@@ -41,7 +42,8 @@ function expireKid(step: Step, kid: Kid): void {
       return
     }
     const detail = whyOverdue(state, kid, now)
-    if (state.settings.asksFirst && kid.stage === 'pending' && !kid.wasAsked && !kid.hungUp) {
+    const { asksFirst } = settingsOfKid(state, kid)
+    if (asksFirst && kid.stage === 'pending' && !kid.wasAsked && !kid.hungUp) {
       kid.wasAsked = true
       kid.deadline = now + cleansUpFor
       const { number } = kid
@@ -75,6 +77,8 @@ function expireKid(step: Step, kid: Kid): void {
 
 /** Another reload waits. Kids that have no limit get the usual one, unless they are ready and wait for others. */
 export function hurry({ state, now }: Step): void {
+  const { canary } = state.generations
+  if (canary !== undefined) canary.isAwaited = true
   for (const kid of state.kids.values()) {
     const isStarting = kid.stage === 'pending' && kid.readySlots === 0
     if (!isStarting || kid.deadline !== Number.POSITIVE_INFINITY) continue
@@ -83,10 +87,12 @@ export function hurry({ state, now }: Step): void {
   }
 }
 
-function whyOverdue({ settings, ending }: State, { overdue, since }: Kid, now: number): string {
+function whyOverdue(state: State, kid: Kid, now: number): string {
+  const { ending } = state
+  const { overdue, since } = kid
   if (overdue === 'closed its pipe') return 'nobody can talk with it, and it lives on'
   if (overdue === 'ready timeout') {
-    const { readyTimeout } = settings
+    const { readyTimeout } = settingsOfKid(state, kid)
     const limit = Number.isFinite(readyTimeout) ? readyTimeout : Math.round(now - since)
     return `was not up within ${limit} ms`
   }

@@ -1,6 +1,7 @@
 /** The two sides of the step function: what can happen, and what the parent must do or report. */
 
 import type { Status } from '../protocol/statuses.js'
+import type { Evidence, Failure, Responses } from './canary/verdict.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { Memory } from './pool/memory.js'
 import type { CoreSettings } from './settings.js'
@@ -50,8 +51,23 @@ export type Event =
   | { type: 'kill'; kid: KidNumber }
   /** Somebody who runs the server wants so many waiting connections closed. */
   | { type: 'turnAway'; listener: ListenerNumber; count: number }
-  /** New kids in place of the old, under other settings perhaps. */
-  | { type: 'reload'; settings: CoreSettings }
+  /** New kids in place of the old, under other settings perhaps. With `check`, after a canary. */
+  | { type: 'reload'; settings: CoreSettings; check?: Check | undefined }
+  /** Kids have counted so many responses. Their status lines do not show every request. */
+  | { type: 'traffic'; lastAt: number; responses: number }
+  /** The responses since the canary began. `busiestOld` has given most since the last count. */
+  | {
+      type: 'responses'
+      generation: number
+      fresh: Responses
+      old: Responses
+      failingPath: string
+      busiestOld: KidNumber | undefined
+    }
+  /** The canary passes as soon as it is up. */
+  | { type: 'promote' }
+  /** The canary ends without a verdict. */
+  | { type: 'abortCanary'; why: string }
   /**
    * What are a kid's connections doing? Asked of kids that have some, and not twice at once. The news `client` and `detached`
    * answer it, and `reported` ends the answer.
@@ -75,6 +91,11 @@ export type Event =
    * Only what `wantsDepth` asks for is looked at.
    */
   | { type: 'turn'; depths: readonly number[] }
+
+/** How a reload proves its release: by a canary of this duration, or with 0 by the short one. */
+export interface Check {
+  readonly durationMs: number
+}
 
 /** A listener that a kid has changed, and what came of it. */
 export interface Meddled {
@@ -134,6 +155,8 @@ export type Action =
   | { type: 'report'; kid: KidNumber }
   /** Each response is to be the last of its connection: other kids will serve the next request. */
   | { type: 'closing'; kid: KidNumber }
+  /** A few responses are to end their connections, so that their clients reach other kids. */
+  | { type: 'rebalance'; kid: KidNumber }
   /** Others have had free slots while requests waited in this kid. */
   | { type: 'room'; kid: KidNumber }
   /** It is to end its parked connections: the server stops, or too many leaving kids hold nothing else. */
@@ -179,6 +202,27 @@ export type News =
   | { type: 'reloadFailed'; generation: number; kid: KidNumber }
   /** Some of the new kids serve, but no further one comes up. Others will be tried. */
   | { type: 'reloadStuck'; generation: number; kid: KidNumber }
+  | { type: 'canaryBegan'; generation: number }
+  /** The first kid of the release under test serves clients. */
+  | { type: 'canaryUp'; generation: number; kid: KidNumber; durationMs: number }
+  | ({
+      type: 'canaryPassed'
+      generation: number
+      durationMs: number
+      isPromoted: boolean
+    } & Evidence)
+  /** The output of `kid` may explain the failure. Unless `isBeside`, the new kids still serve. */
+  | {
+      type: 'canaryFailed'
+      generation: number
+      failure: Failure
+      fresh: Evidence
+      old: Evidence
+      failingPath: string
+      kid: KidNumber | undefined
+      isBeside: boolean
+    }
+  | { type: 'canaryAborted'; generation: number; why: string }
   /** No program listens there any more. */
   | { type: 'unserved'; listener: ListenerNumber }
   | { type: 'resized'; maxKids: number }

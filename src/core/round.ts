@@ -1,11 +1,12 @@
 /** The accept round: `step(state, event, now)` returns what to do about an event. The heart; read it from top to bottom. */
 
 import type { Status } from '../protocol/statuses.js'
+import { abortCanary, noteKidGone, onReload, onResponses, reviewCanary } from './canary/canary.js'
 import type { OpenOrders } from './census.js'
 import { expire, hurry } from './deadlines.js'
 import type { Effect, Event } from './events.js'
 import { noteSleep, starve } from './kids/clock.js'
-import { beginReload, endReload, failReload } from './kids/generations.js'
+import { endReload, failReload, releaseOldKids } from './kids/generations.js'
 import { askForReport, hearPinged, lookAtLoops, setInspected } from './kids/hanging.js'
 import { lookAfterParked } from './kids/keeping.js'
 import type { Kid } from './kids/kid-record.js'
@@ -87,6 +88,7 @@ const reactions: {
   reaped(step, { kid: number }) {
     const kid = kidOf(step.state, number)
     buryKid(step, kid)
+    noteKidGone(step, kid)
     if (kid.slots === 0) failReload(step, kid)
     endReload(step)
     endStop(step)
@@ -109,7 +111,16 @@ const reactions: {
   turnAway({ state, effects }, { listener, count }) {
     if (listenerOf(state, listener).open) effects.push({ type: 'turnAway', listener, count })
   },
-  reload: (step, { settings }) => beginReload(step, settings),
+  reload: onReload,
+  traffic({ state: { traffic } }, { lastAt, responses }) {
+    traffic.lastAt = Math.max(traffic.lastAt, lastAt)
+    traffic.responses = responses
+  },
+  responses: onResponses,
+  promote({ state: { generations } }) {
+    if (generations.canary !== undefined) generations.canary.isPromoted = true
+  },
+  abortCanary: (step, { why }) => abortCanary(step, why),
   ask({ state, effects }, { kid: number }) {
     const kid = state.kids.get(number)
     if (kid !== undefined && mayAsk(kid)) askForReport(effects, kid)
@@ -172,7 +183,11 @@ function turn(step: Step, depths: readonly number[]): void {
   const { state } = step
   if (step.now >= state.due) expire(step)
   if (state.settings.programsListen && state.phase === 'running') shutUnserved(step)
-  if (state.phase === 'running') switchOver(step)
+  if (state.phase === 'running') {
+    switchOver(step)
+    reviewCanary(step)
+    releaseOldKids(step)
+  }
   if (state.phase === 'running' || state.phase === 'draining') {
     const unserved = dispatchAll(step, depths)
     if (state.phase === 'draining') drainOn(step, depths)

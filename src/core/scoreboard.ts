@@ -1,6 +1,7 @@
 /** The parent's whole memory: kids, listeners and counters. Made once, and changed only by the step function. */
 
 import { InternalError } from '../errors.js'
+import type { Canary } from './canary/canary-record.js'
 import { newCounters } from './counters.js'
 import type { Kid } from './kids/kid-record.js'
 import { newRestartBudget, noFaults } from './kids/restart-budget.js'
@@ -93,7 +94,11 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** The last generation whose program has a primary that only looks after the others; 0 if there is none. */
       forking: 0,
       reload: undefined as Reload | undefined,
+      /** The release that is under test. Belongs to canary.ts. */
+      canary: undefined as Canary | undefined,
     },
+    /** When the last request came, and how many responses kids have counted. For canary.ts. */
+    traffic: { lastAt: Number.NEGATIVE_INFINITY, responses: 0 },
     /** How the server ends. Belongs to stopping.ts. */
     ending: {
       /** When the stop began. */
@@ -111,7 +116,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
 }
 
 /** A reload that is under way. */
-interface Reload {
+export interface Reload {
   /** The old generation and settings. */
   from: number
   settings: CoreSettings
@@ -123,6 +128,10 @@ interface Reload {
   failures: number
   /** When all clients go to the new ones together. */
   switchAt: number | undefined
+  /** How many old kids have a successor, and are only held back by the gate. */
+  owed: number
+  /** It has failed its check and cannot be taken back. It replaces no further kid. */
+  isHalted: boolean
 }
 
 /**

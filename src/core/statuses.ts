@@ -2,6 +2,8 @@
 
 import { MAX_REPORTED, PARKED_SEQ } from '../protocol/limits.js'
 import type { Status } from '../protocol/statuses.js'
+import { noteKidUp } from './canary/canary.js'
+import { settingsOfKid } from './canary/canary-kids.js'
 import { awaitsOthers, takeOver } from './kids/generations.js'
 import { canHold, isFull, type Kid, type Order } from './kids/kid-record.js'
 import { finishSoon, killKid, tellToLeave } from './kids/leaving.js'
@@ -122,6 +124,8 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     case 'leaving':
       if (kid.saidLeaving) return 'said leaving twice'
       kid.saidLeaving = true
+      // Programs send themselves SIGTERM when they catch a fatal error.
+      if (status.reason !== 'SIGTERM') kid.isDismissed = true
       finishSoon(step, kid)
       effects.push({ type: 'leaving', kid: kid.number, reason: status.reason })
       return undefined
@@ -141,9 +145,11 @@ function standApart(step: Step, kid: Kid): string | undefined {
   const { generations, pool } = step.state
   if (!kid.isPrimary) return 'said primary, and is none'
   if (kid.slots > 0 && kid.fullAt === 0) return 'said primary twice'
-  generations.forking = Math.max(generations.forking, kid.generation)
-  // It was spawned as one of the first kids, and is none.
-  if (!kid.isApart && kid.stage === 'pending') pool.firstKids++
+  if (!kid.isCanary) {
+    generations.forking = Math.max(generations.forking, kid.generation)
+    // It was spawned as one of the first kids, and is none.
+    if (!kid.isApart && kid.stage === 'pending') pool.firstKids++
+  }
   kid.isApart = true
   if (kid.slots === 0) comeUp(step, kid, 1)
   kid.fullAt = 0
@@ -162,8 +168,9 @@ export function comeUp(step: Step, kid: Kid, slots: number): void {
     return
   }
   kid.slots = slots
-  kid.fullAt = state.settings.inTurn ? 1 : slots
-  kid.patience = patienceWith(state.settings, slots, kid.takesPings)
+  const settings = settingsOfKid(state, kid)
+  kid.fullAt = settings.inTurn ? 1 : slots
+  kid.patience = patienceWith(settings, slots, kid.takesPings)
   state.pool.everUp = true
   noteUp(state.pool.budget)
   // If the kid was told to leave before it was up, it goes on leaving.
@@ -174,6 +181,7 @@ export function comeUp(step: Step, kid: Kid, slots: number): void {
     kid.lastIdle = ++state.numbers.lastIdle
   }
   effects.push({ type: 'up', kid: kid.number })
+  noteKidUp(step, kid)
   takeOver(step, kid)
 }
 

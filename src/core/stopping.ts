@@ -18,6 +18,7 @@ export function beginStop(step: Step, graceful: boolean, depths: readonly number
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.phase = 'draining'
   state.generations.reload = undefined
+  state.generations.canary = undefined
   state.ending.since = now
   unwatchAll(step)
   state.listeners.forEach((listener, number) => {
@@ -113,6 +114,7 @@ function closeListeners(step: Step, depths: readonly number[], handedOver = fals
   state.phase = 'leaving'
   state.ending.handedOver = handedOver
   state.generations.reload = undefined
+  state.generations.canary = undefined
   unwatchAll(step)
   state.listeners.forEach((listener, number) => {
     listener.open = false

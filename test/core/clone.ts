@@ -4,6 +4,7 @@ import type { State } from '../../src/core/scoreboard.js'
 
 /** A copy that shares nothing with the original but its settings. */
 export function cloneState(state: State): State {
+  const { canary } = state.generations
   const kids: State['kids'] = new Map()
   for (const [number, kid] of state.kids) {
     kids.set(number, {
@@ -40,7 +41,9 @@ export function cloneState(state: State): State {
     generations: {
       ...state.generations,
       reload: state.generations.reload && { ...state.generations.reload },
+      canary: canary && { ...canary, fresh: { ...canary.fresh }, old: { ...canary.old } },
     },
+    traffic: { ...state.traffic },
     ending: { ...state.ending },
     overload: { ...state.overload },
     counters: { ...state.counters, kills: { ...state.counters.kills } },

@@ -20,6 +20,7 @@ const leftOut = new Set([
     'rhythm',
     'budget',
     'faults',
+    'traffic',
   ],
   ...['served', 'taken', 'accepted', 'acceptedThen'],
   ...['lastSpawn', 'total', 'oldAt', 'atFault', 'since'],

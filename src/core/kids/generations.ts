@@ -1,10 +1,12 @@
 /** Generations: a reload starts new kids beside the old ones, or in their place. For each that comes up an old one leaves. */
 
+import type { Canary } from '../canary/canary-record.js'
 import { mostAtOnce } from '../pool/pace.js'
 import { succeedsInPlace } from '../pool/places.js'
-import type { State } from '../scoreboard.js'
+import type { Reload, State } from '../scoreboard.js'
 import type { CoreSettings } from '../settings.js'
-import { census, type Step } from '../step.js'
+import type { Step } from '../step.js'
+import { stays } from './indexes.js'
 import type { Kid } from './kid-record.js'
 import { isGoing } from './kid-states.js'
 import { killKid, tellToEnd, tellToLeave } from './leaving.js'
@@ -19,28 +21,77 @@ const mostFailures = 3
  * begun to serve: then they are replaced too.
  */
 export function beginReload(step: Step, settings: CoreSettings): void {
-  const { state, now } = step
+  const { state } = step
   if (state.phase === 'parked') state.phase = 'running'
   if (state.phase !== 'running' || state.generations.reload?.up === false) return
-  const old = census(step).staying
+  beginGeneration(step, ++state.generations.last, settings)
+}
+
+/** Makes a generation the current one, and marks the kids of the pool for replacement. */
+function beginGeneration(step: Step, generation: number, settings: CoreSettings): Reload {
+  const { state, now } = step
+  const pool = [...state.kids.values()].filter((kid) => !kid.isCanary)
+  const old = pool.filter((kid) => !isGoing(kid) && !kid.isApart).length
   // At least one, even if kids start on demand: a kid must show that the new handler loads.
   state.pool.firstKids = Math.min(settings.maxKids, Math.max(1, settings.startKids, old))
-  state.generations.reload = {
+  const reload: Reload = {
     from: state.generations.current,
     settings: state.settings,
     up: false,
     most: mostAtOnce(settings, state.pool.firstKids),
     failures: 0,
     switchAt: undefined,
+    owed: 0,
+    isHalted: false,
   }
+  state.generations.reload = reload
   state.settings = settings
-  state.generations.current = ++state.generations.last
+  state.generations.current = generation
   // The new handler starts without the failures of the old one.
   for (const budget of [state.pool.budget, state.pool.faults]) {
     budget.rest = 0
     budget.restUntil = now
   }
-  for (const kid of state.kids.values()) replaceSoon(kid, 'reload')
+  for (const kid of pool) replaceSoon(kid, 'reload')
+  step.census = undefined
+  return reload
+}
+
+/** A canary has passed beside the old kids. Begins the reload proper, with its kids in the pool. */
+export function adoptCanary(step: Step, { generation, settings, durationMs }: Canary): void {
+  const { kids, pool, generations } = step.state
+  beginGeneration(step, generation, settings).up = true
+  const adopted = [...kids.values()].filter((kid) => kid.generation === generation)
+  for (const kid of adopted) {
+    kid.isCanary = false
+    if (kid.isApart) generations.forking = generation
+    // The index of a long canary has no place in the pool, so its kid is replaced like an old one.
+    if (durationMs > 0) replaceSoon(kid, 'reload')
+    else if (stays(kid) && !kid.isApart) pool.firstKids--
+  }
+  for (const kid of adopted) if (stays(kid) && kid.stage === 'up') takeOver(step, kid)
+}
+
+/** The gate of a reload: while it is closed, no old kid is told to leave. */
+export function holdsOldKids({ state }: Step): boolean {
+  const { reload, canary } = state.generations
+  if (reload === undefined || !reload.up) return false
+  return reload.isHalted || (canary !== undefined && succeedsInPlace(state.settings))
+}
+
+/** Lets the old kids go whose successors came up while the gate was closed. Call it each turn. */
+export function releaseOldKids(step: Step): void {
+  const { reload } = step.state.generations
+  if (reload === undefined || reload.owed === 0 || holdsOldKids(step)) return
+  for (; reload.owed > 0; reload.owed--) letOneGo(step)
+  endReload(step)
+}
+
+/** Stops a reload that cannot be taken back. The remaining old kids stay until the next one. */
+export function haltReload(step: Step): void {
+  const { reload } = step.state.generations
+  if (reload !== undefined) reload.isHalted = true
+  endReload(step)
 }
 
 /** Whether a new kid waits until all of its generation are up. */
@@ -51,6 +102,7 @@ export function awaitsOthers({ generations, settings }: State, { generation }: K
 
 /** A kid of the new generation is up. One old kid may leave. */
 export function takeOver(step: Step, successor: Kid): void {
+  if (successor.isCanary) return
   const { generations } = step.state
   const { reload, current } = generations
   if (successor.generation === current) {
@@ -63,21 +115,34 @@ export function takeOver(step: Step, successor: Kid): void {
   if (successor.outgoing === '') {
     // The old primary that only looks after the others has nothing more to do.
     for (const kid of successor.isPrimary ? step.state.kids.values() : []) {
-      if (kid.isApart && kid.outgoing !== '') letGo(step, kid)
+      if (kid.isApart && kid.outgoing !== '' && !kid.isCanary) letGo(step, kid)
     }
     // In its place, an old one has gone already.
-    if (!successor.isApart && !succeedsInPlace(step.state.settings)) letOneGo(step)
+    if (!successor.isApart && !succeedsInPlace(step.state.settings)) {
+      if (reload !== undefined && holdsOldKids(step)) reload.owed++
+      else letOneGo(step)
+    }
   }
   endReload(step)
 }
 
 /** Lets one outgoing kid leave: the one that holds least, and among those the oldest. */
 export function letOneGo(step: Step): void {
-  const outgoing = [...step.state.kids.values()].filter(
-    (kid) => kid.outgoing !== '' && !isOnItsLast(kid) && !isGoing(kid) && !kid.isApart,
+  const { kids, generations } = step.state
+  const isHeld = holdsOldKids(step)
+  const mayGo = (kid: Kid) =>
+    !kid.isCanary && !kid.isApart && !(isHeld && kid.generation !== generations.current)
+  const outgoing = [...kids.values()].filter(
+    (kid) => kid.outgoing !== '' && !isOnItsLast(kid) && !isGoing(kid) && mayGo(kid),
   )
-  const [first] = outgoing.sort(compareLoad)
+  // A promoted canary runs the new release already, so it goes last.
+  const rank = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
+  const [first] = outgoing.sort((a, b) => rank(a) - rank(b) || compareLoad(a, b))
   if (first !== undefined) letGo(step, first)
+}
+
+function isPromotedCanary({ generations }: State, { generation, outgoing }: Kid): boolean {
+  return generation === generations.current && outgoing === 'reload'
 }
 
 /** Tells a kid to leave that is to be replaced, unless it is already leaving or killed. */
@@ -93,6 +158,7 @@ export function giveUpReload(state: State): void {
   const { reload } = state.generations
   state.pool.firstKids = 0
   state.generations.reload = undefined
+  state.generations.canary = undefined
   if (reload === undefined || reload.up) return
   state.generations.current = reload.from
   state.settings = reload.settings
@@ -108,7 +174,8 @@ export function failReload(step: Step, dead: Kid): void {
   const failed = state.generations.current
   if (reload === undefined || dead.generation !== failed) return
   if (reload.up || reload.switchAt !== undefined) {
-    if (++reload.failures !== mostFailures) return
+    if (++reload.failures !== mostFailures || reload.isHalted) return
+    state.generations.canary = undefined
     effects.push({ type: 'reloadStuck', generation: failed, kid: dead.number })
     return
   }
@@ -127,12 +194,16 @@ export function failReload(step: Step, dead: Kid): void {
 }
 
 /** Ends a reload when the last old kid was told to leave. Call this whenever that may have happened. */
-export function endReload({ state, effects }: Step): void {
-  const { reload } = state.generations
+export function endReload(step: Step): void {
+  const { state, effects } = step
+  const { reload, canary } = state.generations
   if (reload === undefined || !reload.up || state.pool.firstKids > 0) return
+  if (canary !== undefined) return
   // Kids that are pending do not matter: if kids do not live long, there is always one.
   const isOld = (kid: Kid) => !isGoing(kid) && kid.generation !== state.generations.current
   if ([...state.kids.values()].some(isOld)) return
   state.generations.reload = undefined
+  if (reload.isHalted) return
+  for (const kid of state.kids.values()) if (isPromotedCanary(state, kid)) letGo(step, kid)
   effects.push({ type: 'reloaded', generation: state.generations.current })
 }

@@ -4,18 +4,21 @@ import type { Kid } from './kid-record.js'
 import { isGoing } from './kid-states.js'
 
 /**
- * Whether a kid stays: it is not leaving, not killed, and not to be replaced. Only kids that stay keep their index to
- * themselves.
+ * Whether a kid stays in the pool: it is not leaving, not killed, not to be replaced, and no
+ * canary. Only kids that stay keep their index to themselves.
  */
 export function stays(kid: Kid): boolean {
-  return kid.outgoing === '' && !isGoing(kid)
+  return kid.outgoing === '' && !isGoing(kid) && !kid.isCanary
 }
 
-/** The lowest index that no staying kid has. */
-export function lowestFreeIndex(kids: Iterable<Kid>): number {
+/** The lowest index, from `min` on, that neither a staying kid nor a long canary has. */
+export function lowestFreeIndex(kids: Iterable<Kid>, min = 0): number {
   const taken = new Set<number>()
-  for (const kid of kids) if (stays(kid) && !kid.isApart) taken.add(kid.index)
-  let index = 0
+  for (const kid of kids) {
+    const isLongCanary = kid.isCanary && kid.index > 0 && !isGoing(kid)
+    if ((stays(kid) && !kid.isApart) || isLongCanary) taken.add(kid.index)
+  }
+  let index = min
   while (taken.has(index)) index++
   return index
 }

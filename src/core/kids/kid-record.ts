@@ -80,6 +80,10 @@ export function newKid(
     isPrimary,
     /** It only looks after the others: it serves nobody, and does not count in the pool. */
     isApart,
+    /** It tries a new release beside the pool, and does not count in it: see canary.ts. */
+    isCanary: false,
+    /** Its end is intended, and says nothing about its release. */
+    isDismissed: false,
     stage: 'pending' as KidStage,
     /** Since when the kid does what it does: see `stateOf`. */
     since: now,

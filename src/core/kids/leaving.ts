@@ -35,6 +35,7 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
   enter(step, kid, 'killed')
   kid.deadline = Number.POSITIVE_INFINITY
   kid.atFault = faults.has(reason)
+  if (reason === 'asked') kid.isDismissed = true
   kills[reason] = (kills[reason] ?? 0) + 1
   step.effects.push({ type: 'kill', kid: kid.number, reason, detail })
 }
@@ -56,6 +57,7 @@ export function tellToLeave(step: Step, kid: Kid, reason?: string): void {
   if (reason !== undefined) step.effects.push({ type: 'leaving', kid: kid.number, reason })
   if (isGoing(kid)) return
   kid.atFault = false
+  kid.isDismissed = true
   finishSoon(step, kid)
   step.effects.push({ type: 'leave', kid: kid.number })
 }

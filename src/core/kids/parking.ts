@@ -1,5 +1,6 @@
 /** The books of a kid's connections: in slots, parked, resumed, ended. Used for the kid's reports on them. */
 
+import { noteTraffic } from '../canary/canary-kids.js'
 import { excuseAnswer } from '../orders/orders.js'
 import { QUICK } from '../orders/standing-orders.js'
 import type { Step } from '../step.js'
@@ -32,6 +33,7 @@ export function resumeConnections(
 
 /** Connections of an order are at work from now on. If the kid has no slots for them, that is a reason to start another kid. */
 export function holdFor({ state, now }: Step, kid: Kid, seq: number, count: number): void {
+  noteTraffic(state, kid, count, now)
   kid.held += count
   kid.holds.push({ seq, count, since: now, due: now + kid.patience.connection, label: '' })
   if (kid.held > kid.slots) state.pool.excess += Math.min(count, kid.held - kid.slots)

@@ -23,9 +23,10 @@ export function roleOfNext({
 
 /**
  * The kid that is the primary now: the newest that is up. In a reload that is the old one until the new one is up. undefined if
- * there is none.
+ * there is none. A canary has a primary of its own, which `ofCanary` asks for.
  */
-export function primaryOf({ kids }: State): Kid | undefined {
+export function primaryOf({ kids }: State, ofCanary = false): Kid | undefined {
   const isUp = ({ stage, slots }: Kid) => stage === 'up' || (stage === 'leaving' && slots > 0)
-  return [...kids.values()].filter((kid) => kid.isPrimary && isUp(kid)).at(-1)
+  const primaries = [...kids.values()].filter((kid) => kid.isPrimary && isUp(kid))
+  return primaries.filter((kid) => kid.isCanary === ofCanary).at(-1)
 }

@@ -1,6 +1,8 @@
 /** The life of a kid: from stage to stage, never back. Drawn in docs/dev/design.md. */
 
 import { InternalError } from '../../errors.js'
+import type { State } from '../scoreboard.js'
+import type { CoreSettings } from '../settings.js'
 import type { Step } from '../step.js'
 import { lowestFreeIndex } from './indexes.js'
 import { type Kid, type KidStage, newKid } from './kid-record.js'
@@ -14,13 +16,29 @@ export const nextStages: Record<KidStage, readonly KidStage[]> = {
   killed: [],
 }
 
-/** Adds a kid that is about to be spawned. */
-export function addKid(step: Step): Kid {
+/** What a kid is spawned as. */
+interface KidPlan {
+  readonly index: number
+  readonly generation: number
+  readonly settings: CoreSettings
+  readonly role: Pick<Kid, 'isPrimary' | 'isApart'>
+}
+
+function nextOfPool(state: State): KidPlan {
+  return {
+    index: lowestFreeIndex(state.kids.values()),
+    generation: state.generations.current,
+    settings: state.settings,
+    role: roleOfNext(state),
+  }
+}
+
+/** Adds a kid that is about to be spawned. By default it is the next one of the pool. */
+export function addKid(step: Step, plan: KidPlan = nextOfPool(step.state)): Kid {
   const { state, now } = step
-  const index = lowestFreeIndex(state.kids.values())
-  const { generations, settings } = state
+  const { index, generation, settings, role } = plan
   const number = state.numbers.nextKid++
-  const kid = newKid(number, index, generations.current, settings, now, roleOfNext(state))
+  const kid = newKid(number, index, generation, settings, now, role)
   state.kids.set(kid.number, kid)
   state.counters.spawns++
   state.pool.lastSpawn = now

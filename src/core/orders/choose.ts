@@ -1,12 +1,13 @@
 /** Chooses the kids that accept waiting connections, and how many each accepts. Used by the round. */
 
+import { rankOf } from '../canary/share.js'
 import { type Kid, listensAt } from '../kids/kid-record.js'
 import { stateOf } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load.js'
 import { isOnItsLast, roomOf } from '../kids/recycling.js'
 import type { ListenerState } from '../listeners/listener-record.js'
 import type { ListenerNumber } from '../numbers.js'
-import type { CoreSettings } from '../settings.js'
+import type { State } from '../scoreboard.js'
 import { census, type Step } from '../step.js'
 
 /** One kid's part of the waiting connections. */
@@ -21,7 +22,8 @@ export interface Share {
  *
  * Each kid gets one connection first. Kids get more than one only if more connections wait than kids are idle. The order of
  * the kids:
- * - the kid that holds least (load.ts);
+ * - the kid that holds least (load.ts); but among kids that serve equally many connections, a
+ *   canary comes first or last, so that it gets its share;
  * - then a kid that is suspected of accepting nothing, so that this is soon known;
  * - then a kid on its last connections, whose successor is already there;
  * - then the kid that became idle last (`warm`) or first (`fair`).
@@ -38,7 +40,6 @@ export function shareOut(
 ): Share[] {
   const { kids, settings } = step.state
   const { number, attempt } = listener
-  const { pick } = settings
   const wanted = Math.min(mostKids, Math.max(waiting, leastKids))
   if (wanted <= 0) return []
   const idle: Kid[] = []
@@ -57,11 +58,11 @@ export function shareOut(
     // Usually one connection waits. To sort 256 kids for it would cost more than the order itself.
     for (let at = 1; at < able.length; at++) {
       const kid = able[at] as Kid
-      if (compare(kid, best, number, pick) < 0) best = kid
+      if (compare(kid, best, number, step.state) < 0) best = kid
     }
     return [{ kid: best, count: 1 }]
   }
-  able.sort((a, b) => compare(a, b, number, pick))
+  able.sort((a, b) => compare(a, b, number, step.state))
   // Share out over all of them, even if fewer may be ordered at once. The others get their orders next.
   const shares = able.slice(0, Math.max(waiting, leastKids)).map((kid) => ({ kid, count: 1 }))
   // While orders are late, each kid gets one connection only. A kid that has just recovered may block again, and the late
@@ -71,8 +72,11 @@ export function shareOut(
 }
 
 /** Compares two kids: the one to be ordered first comes first. */
-function compare(a: Kid, b: Kid, listener: ListenerNumber, pick: CoreSettings['pick']): number {
+function compare(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
+  const { canary } = state.generations
+  const { pick } = state.settings
   return (
+    (canary && (a.held - b.held || rankOf(canary, a) - rankOf(canary, b))) ||
     compareLoad(a, b) ||
     Number(suspected(b, listener)) - Number(suspected(a, listener)) ||
     Number(isOnItsLast(b)) - Number(isOnItsLast(a)) ||

@@ -13,7 +13,7 @@ export function succeedsInPlace({ reloadStep }: Pick<CoreSettings, 'reloadStep'>
 export function hasPlace(step: Step, unserved: number): boolean {
   const { settings, pool, kids, generations } = step.state
   const { kept, staying, pending, idle } = census(step)
-  const all = [...kids.values()].filter((kid) => !kid.isApart)
+  const all = [...kids.values()].filter((kid) => !kid.isApart && !kid.isCanary)
   const old = all.filter(({ generation }) => generation !== generations.current)
   const processes = {
     ...kept,

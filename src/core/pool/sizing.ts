@@ -1,5 +1,6 @@
 /** The end of every turn: sizes the pool, and decides whether to spawn for waiting connections, shed them or let them wait. */
 
+import { addCanaryKid, needsCanaryKid } from '../canary/canary.js'
 import { endReload, letOneGo } from '../kids/generations.js'
 import { stays } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
@@ -11,6 +12,7 @@ import { firstRest } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { noteOverload, shedBurst, waitedTooLong } from '../listeners/overload.js'
 import { type State, wantsDepth } from '../scoreboard.js'
+import type { CoreSettings } from '../settings.js'
 import { census, type Step, wake } from '../step.js'
 import { giveUp } from '../stopping.js'
 import { isFrozen } from './freeze.js'
@@ -83,6 +85,7 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
     if (state.kids.size === 0) giveUp(step, depths)
     return false
   }
+  if (spawnCanary(step)) return true
   if (isFrozen(state)) return false
   const { kept } = census(step)
   noteIdle(lull, kept.idle, now)
@@ -190,6 +193,20 @@ function spawn(step: Step, unserved: number): boolean {
   return true
 }
 
+/** Spawns the kid of a canary if it lacks one. It comes on top of the pool. */
+function spawnCanary(step: Step): boolean {
+  const { state, now, effects } = step
+  const { canary } = state.generations
+  if (canary === undefined || !needsCanaryKid(step)) return false
+  if (!hasMemory(step)) {
+    wake(step, now + firstRest)
+    return false
+  }
+  const { number, index, generation, isPrimary } = addCanaryKid(step, canary)
+  effects.push({ type: 'spawn', kid: number, index, generation, isPrimary }, { type: 'again' })
+  return true
+}
+
 /** What the pool needs; `patience`: a kid, but a reload must not start it yet. */
 function needNow(step: Step, unserved: number): ReturnType<typeof needOf> | 'patience' {
   const { settings, pool, generations } = step.state
@@ -240,9 +257,14 @@ function coldest({ kids, settings }: State): Kid | undefined {
 
 /** Adds or removes one kid, for TTIN and TTOU. In a fixed pool this changes the size, in an elastic one the maximum. */
 export function resize({ state, effects }: Step, by: 1 | -1): void {
-  const { settings } = state
+  const { canary } = state.generations
+  state.settings = resized(state.settings, by)
+  if (canary !== undefined) canary.settings = resized(canary.settings, by)
+  effects.push({ type: 'resized', maxKids: state.settings.maxKids })
+}
+
+function resized(settings: CoreSettings, by: 1 | -1): CoreSettings {
   const maxKids = Math.max(1, settings.maxKids + by)
   const isFixed = settings.leastKids === settings.maxKids
-  state.settings = { ...settings, maxKids, leastKids: isFixed ? maxKids : settings.leastKids }
-  effects.push({ type: 'resized', maxKids })
+  return { ...settings, maxKids, leastKids: isFixed ? maxKids : settings.leastKids }
 }

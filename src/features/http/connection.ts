@@ -230,6 +230,7 @@ export class HttpConnection extends Progress implements Work {
     // When the kid leaves, each response should be the last of its connection.
     if (this.kid.signal.aborted || limits.keepAliveTimeout === 0) return true
     if (this.#slot === undefined) return false
+    if (this.#slot.takeRebalance?.()) return true
     const now = this.#now ?? performance.now()
     return this.#slot.shouldEnd || proxies.shouldMove(this, this.#slot, this.#isNew, now)
   }

@@ -76,7 +76,7 @@ export class Http2Connection {
     })
     request.take(() => {
       give()
-      if (this.#slot?.shouldEnd) this.#sayGoodbye()
+      if (this.#slot?.shouldEnd || this.#slot?.takeRebalance?.()) this.#sayGoodbye()
     })
   }
 

@@ -92,6 +92,11 @@ export interface Slot {
   /** Whether the next response should announce the end of the connection, because the kid has too many. */
   readonly shouldEnd: boolean
   /**
+   * Whether it should do so because the parent moves clients to other kids. Call it once for a
+   * response, because it counts those that it ends. Older kids do not have it.
+   */
+  takeRebalance?(): boolean
+  /**
    * For how many milliseconds the work that begins now has waited for others of this kid, while other kids had room; 0 if only for
    * a moment. Older kids do not say it, nor the next.
    */

@@ -106,6 +106,7 @@ export class Actions {
     report: (command) => this.#question(command.kid, command),
     pressure: (command) => void this.#send(command.kid, command),
     room: (command) => void this.#send(command.kid, command),
+    rebalance: () => {},
     closing: (command) => void this.#send(command.kid, command),
     unpark: (command) => {
       if (this.#send(command.kid, command)) this.#on.news(command)

@@ -16,6 +16,7 @@ import {
   outputLine,
   pauseLine,
 } from '../news/log-lines.js'
+import { canaryPassedLine, canaryUpLine } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
 import type { Life } from './life.js'
 import type { Reloads } from './reloads.js'
@@ -147,6 +148,11 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   },
   reloadFailed: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   reloadStuck: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
+  canaryBegan: {},
+  canaryUp: { log: canaryUpLine },
+  canaryPassed: { log: canaryPassedLine },
+  canaryFailed: {},
+  canaryAborted: {},
   parked: { log: () => ['info', {}, 'parked: kids leave, connections wait for a reload'] },
   stopped: {
     act: (_, { life, reloads, shed, cut }) => {

@@ -223,6 +223,10 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     return loop.book.rules.stretches && this.#all.isOverfull
   }
 
+  takeRebalance(): boolean {
+    return this.#all.crowd.takeRebalance()
+  }
+
   get isNear(): boolean {
     const { settings, world } = this.#all
     // A balancer that says by a header who its client is connects once for each of them.

@@ -7,6 +7,8 @@ import type { World } from './world.js'
 const thinAfter = 10
 /** If this part of the most is parked, responses announce the end of their connections. */
 const nearAt = 0.9
+/** How many connections end for one `rebalance`. A proxy opens a new one only when its pool is empty. */
+const endsPerRebalance = 8
 
 export class Crowd {
   /** Called when all parked connections must end. */
@@ -18,6 +20,7 @@ export class Crowd {
   readonly #world: World
   #timer: object | undefined
   #closes = false
+  #toRebalance = 0
   /** From how many parked connections on responses announce the end of their connections. Asked for each response. */
   near: number
 
@@ -32,6 +35,18 @@ export class Crowd {
   close(): void {
     this.#closes = true
     this.near = 0
+  }
+
+  /** The parent wants some clients to reach other kids. Repeated requests do not add up. */
+  rebalance(): void {
+    this.#toRebalance = endsPerRebalance
+  }
+
+  /** Whether the connection of the next response should end for that. Counts it if so. */
+  takeRebalance(): boolean {
+    if (this.#toRebalance === 0) return false
+    this.#toRebalance--
+    return true
   }
 
   /** A connection was parked, or has come. */

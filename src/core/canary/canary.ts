@@ -1,0 +1,271 @@
+/** The life of a canary: a reload proves its release on real traffic before old kids leave. */
+
+import type { Event } from '../events.js'
+import { adoptCanary, beginReload, endReload, haltReload } from '../kids/generations.js'
+import { ping } from '../kids/hanging.js'
+import { lowestFreeIndex } from '../kids/indexes.js'
+import type { Kid } from '../kids/kid-record.js'
+import { isBlocked, isGoing } from '../kids/kid-states.js'
+import { tellToEnd, tellToLeave } from '../kids/leaving.js'
+import { firstRest } from '../kids/restart-budget.js'
+import { addKid } from '../kids/stages.js'
+import type { State } from '../scoreboard.js'
+import type { CoreSettings } from '../settings.js'
+import { type Step, wake } from '../step.js'
+import { kidsOfCanary } from './canary-kids.js'
+import { type Canary, newCanary } from './canary-record.js'
+import { rebalance, updateShare } from './share.js'
+import { checkDurationMs, type Facts, judgeRelease, minCrashes } from './verdict.js'
+
+/*
+ * The default check is a short canary. Usually a canary is one extra kid beside the pool, and the
+ * old generation is still the current one: its settings apply, and its kids replace those that
+ * end. If the canary passes, the reload proper begins. If it fails, there is nothing to restore.
+ *
+ * With `reloadStep` 0 or 'all' the releases must not run side by side. There the reload begins at
+ * once, and the canary only delays its end.
+ */
+
+/** A server has no traffic if its last request was this long ago. */
+const quietAfterMs = 2_000
+/** Fewer requests than this, all before the reload, are somebody trying the server out. */
+const minRequestsOfTraffic = 10
+
+/** Begins a reload, with a canary if `check` asks for one and there is something to compare. */
+export function onReload(step: Step, { settings, check }: Event & { type: 'reload' }): void {
+  const { state, now, effects } = step
+  const { generations } = state
+  abortCanary(step, 'another reload has begun')
+  const isBeside = settings.reloadStep !== 0 && settings.reloadStep !== 'all'
+  if (check === undefined || !canCheck(step, settings, check.durationMs, isBeside)) {
+    beginReload(step, settings)
+    return
+  }
+  if (isBeside) generations.last++
+  else beginReload(step, settings)
+  const generation = generations.last
+  const durationMs = isBeside ? check.durationMs : 0
+  generations.canary = newCanary({ generation, settings, durationMs, isBeside }, now)
+  effects.push({ type: 'canaryBegan', generation })
+}
+
+function canCheck(
+  { state, now }: Step,
+  settings: CoreSettings,
+  durationMs: number,
+  isBeside: boolean,
+): boolean {
+  const { reload } = state.generations
+  if (state.phase !== 'running' || !state.pool.everUp) return false
+  // The parent sees nothing of servers that accept by themselves.
+  if (!settings.commanded || !state.settings.commanded) return false
+  // After a reload that got stuck, there is no one old generation to run beside.
+  if (reload !== undefined && (isBeside || !reload.up)) return false
+  if (isBeside && durationMs > 0) return true
+  const hasOldKids = [...state.kids.values()].some(({ stage }) => stage === 'up')
+  return hasOldKids && now < state.traffic.lastAt + quietAfterMs
+}
+
+/** Whether a kid must be spawned for a canary that runs beside the pool. */
+export function needsCanaryKid(step: Step): boolean {
+  const { canary } = step.state.generations
+  if (!canary?.isBeside) return false
+  const kids = kidsOfCanary(step.state, canary)
+  if (kids.some(isCrashing)) return false
+  const staying = kids.filter(isStaying)
+  const lacksPrimary = hasPrimary(step.state, canary) && !staying.some((kid) => kid.isPrimary)
+  const isStarting = staying.some(({ stage }) => stage === 'pending')
+  if (isStarting || (staying.some((kid) => !kid.isApart) && !lacksPrimary)) return false
+  if (step.now >= canary.spawnAt) return true
+  wake(step, canary.spawnAt)
+  return false
+}
+
+/**
+ * Programs give work that must happen once to index 0 or to `cluster.isPrimary`. A long canary is
+ * neither, unless the program forks: then its other kids need a primary of their own release.
+ */
+function hasPrimary({ generations }: State, { settings, durationMs }: Canary): boolean {
+  return settings.startsAlone && (durationMs === 0 || generations.forking === generations.current)
+}
+
+/** Adds the kid that `needsCanaryKid` has asked for. */
+export function addCanaryKid(step: Step, canary: Canary): Kid {
+  const { state } = step
+  const { generation, settings, durationMs } = canary
+  const isPrimary =
+    hasPrimary(state, canary) &&
+    !kidsOfCanary(state, canary).some((kid) => kid.isPrimary && isStaying(kid))
+  // A short canary becomes the first kid of its generation. A long one stays clear of the pool.
+  const poolSize = Math.max(state.settings.maxKids, settings.maxKids)
+  const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary)
+  const index = durationMs === 0 ? 0 : lowestFreeIndex(poolKids, poolSize)
+  const kid = addKid(step, { index, generation, settings, role: { isPrimary, isApart: false } })
+  kid.isCanary = true
+  return kid
+}
+
+/** A kid is up. If it belongs to the canary and serves clients, the clock starts. */
+export function noteKidUp(step: Step, kid: Kid): void {
+  const { state, now, effects } = step
+  const { canary } = state.generations
+  if (canary?.generation !== kid.generation || kid.isApart || kid.stage !== 'up') return
+  for (const other of kidsOfCanary(state, canary)) {
+    const isRecycled = other.isCanary && other !== kid && other.outgoing !== ''
+    if (isRecycled && !isGoing(other)) tellToLeave(step, other, other.outgoing)
+  }
+  canary.shareFrom = { fresh: canary.fresh.requests, old: canary.old.requests }
+  canary.attempt ??= { upAt: now, goodBefore: canary.fresh.requests - canary.fresh.status500 }
+  if (canary.fresh.crashes === 0) canary.witness = kid.number
+  if (canary.upAt !== undefined) return
+  canary.upAt = now
+  const { generation, durationMs } = canary
+  effects.push({ type: 'canaryUp', generation, kid: kid.number, durationMs })
+}
+
+/** A kid is dead, and its record is gone. */
+export function noteKidGone(step: Step, kid: Kid): void {
+  const { canary } = step.state.generations
+  if (canary === undefined || kid.isDismissed) return
+  if (kid.generation !== canary.generation) {
+    if (kid.slots > 0 && !kid.isCanary) canary.old.crashes++
+  } else if (canary.upAt !== undefined && (canary.isBeside || kid.slots > 0)) {
+    canary.fresh.crashes++
+    canary.witness = kid.number
+    canary.attempt = undefined
+    canary.pingedAt = undefined
+    if (canary.fresh.crashes >= minCrashes) canary.spawnAt = step.now + firstRest
+  } else if (canary.isBeside) {
+    dropCanary(step, canary, 'its release does not start')
+    step.effects.push({ type: 'reloadFailed', generation: canary.generation, kid: kid.number })
+  }
+}
+
+/** Takes the response counts of both releases. */
+export function onResponses(step: Step, event: Event & { type: 'responses' }): void {
+  const { canary } = step.state.generations
+  if (canary?.generation !== event.generation) return
+  canary.countsResponses = true
+  Object.assign(canary.fresh, event.fresh)
+  Object.assign(canary.old, event.old)
+  canary.failingPath = event.failingPath
+  rebalance(step, canary, event.busiestOld)
+}
+
+/** Acts on the verdict. Call this in every turn of a running server. */
+export function reviewCanary(step: Step): void {
+  const { state, now } = step
+  const { canary } = state.generations
+  if (canary === undefined) return
+  const kids = kidsOfCanary(state, canary)
+  // A default check is soon over, unless its kid hangs.
+  if (canary.isAwaited && (canary.durationMs > 0 || kids.some(isBlocked))) {
+    abortCanary(step, 'another reload or an upgrade was requested')
+    return
+  }
+  if (canary.upAt === undefined) return
+  updateShare(state, canary)
+  const verdict = judgeRelease(factsOf(step, canary, kids, canary.upAt))
+  if (verdict !== 'wait' && verdict !== 'pass') {
+    const { generation, fresh, old, failingPath, witness, isBeside } = canary
+    dropCanary(step, canary, 'its release has failed')
+    step.effects.push({
+      type: 'canaryFailed',
+      generation,
+      failure: verdict,
+      fresh: { ...fresh },
+      old: { ...old },
+      failingPath,
+      kid: witness,
+      isBeside,
+    })
+  } else if (canary.isPromoted || (verdict === 'pass' && isResponsive(step, canary, kids))) {
+    passCanary(step, canary)
+  } else if (verdict === 'wait') {
+    canary.pingedAt = undefined
+    const attemptEnd = (canary.attempt?.upAt ?? 0) + checkDurationMs
+    const quietAt = state.traffic.lastAt + quietAfterMs
+    for (const at of [canary.upAt + canary.durationMs, attemptEnd, quietAt]) {
+      if (at > now) wake(step, at)
+    }
+  }
+}
+
+function factsOf({ state, now }: Step, canary: Canary, kids: readonly Kid[], upAt: number): Facts {
+  const { fresh, old, durationMs, attempt } = canary
+  const { lastAt, responses } = state.traffic
+  // A connection is counted when it begins, and is good only when it has ended.
+  const unfinished = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
+  const isTrial =
+    lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minRequestsOfTraffic
+  return {
+    fresh,
+    old,
+    durationMs,
+    ageMs: now - upAt,
+    attempt: attempt && {
+      ageMs: now - attempt.upAt,
+      goodResponses: fresh.requests - fresh.status500 - unfinished - attempt.goodBefore,
+    },
+    isQuiet: isTrial || now >= lastAt + quietAfterMs,
+  }
+}
+
+/** Pings the kids once. True when the event loop of each has turned since, and none is dying. */
+function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean {
+  canary.pingedAt ??= step.now
+  const { pingedAt } = canary
+  const silent = kids.filter((kid) => {
+    const { stage, takesPings, patience, inspectedAt } = kid
+    // Nothing would end the wait for a kid that may block as long as it likes.
+    const hasLimit = !patience.mayHang && Number.isFinite(patience.hang)
+    const canAnswer = stage === 'up' && takesPings && inspectedAt === undefined
+    return hasLimit && canAnswer && kid.upAt <= pingedAt && kid.answeredPing < pingedAt
+  })
+  for (const kid of silent) ping(step, kid)
+  return silent.length === 0 && !kids.some(isCrashing)
+}
+
+function passCanary(step: Step, canary: Canary): void {
+  const { generation, durationMs, isPromoted, fresh } = canary
+  step.state.generations.canary = undefined
+  step.effects.push({ type: 'canaryPassed', generation, durationMs, isPromoted, ...fresh })
+  if (canary.isBeside) adoptCanary(step, canary)
+  endReload(step)
+}
+
+/** Ends a canary without a verdict. `why` completes the sentence "it ends because". */
+export function abortCanary(step: Step, why: string): void {
+  const { canary, reload } = step.state.generations
+  if (canary === undefined) return
+  if (reload?.up === false) {
+    // No kid of the reload is up yet, so it simply goes on unchecked.
+    step.state.generations.canary = undefined
+    return
+  }
+  dropCanary(step, canary, why)
+  step.effects.push({ type: 'canaryAborted', generation: canary.generation, why })
+}
+
+/** Drains the kids that ran beside the pool. If there is no way back, it stops the reload. */
+function dropCanary(step: Step, canary: Canary, why: string): void {
+  step.state.generations.canary = undefined
+  if (!canary.isBeside) {
+    haltReload(step)
+    return
+  }
+  for (const kid of kidsOfCanary(step.state, canary)) {
+    if (isGoing(kid)) continue
+    step.effects.push({ type: 'leaving', kid: kid.number, reason: why })
+    tellToEnd(step, kid)
+  }
+}
+
+function isStaying(kid: Kid): boolean {
+  return kid.outgoing === '' && !isGoing(kid)
+}
+
+/** Its death will count as a crash when it has been reaped. */
+function isCrashing(kid: Kid): boolean {
+  return isGoing(kid) && !kid.isDismissed
+}

@@ -1,0 +1,58 @@
+/** Gives a canary its share of the traffic, also of clients that keep their connections alive. */
+
+import type { Kid } from '../kids/kid-record.js'
+import { mayNotify } from '../notices.js'
+import type { KidNumber } from '../numbers.js'
+import type { State } from '../scoreboard.js'
+import type { Step } from '../step.js'
+import { kidsOfCanary } from './canary-kids.js'
+import type { Canary } from './canary-record.js'
+
+/*
+ * Left alone, the warmest kid would get all connections of a lightly loaded server, and a proxy
+ * would never open a new one. So new connections go to the release that is behind its share, and
+ * a kid of the other release ends a few of its connections by `Connection: close`.
+ *
+ * The default check gets as many requests as all old kids together, which brings a verdict
+ * soonest. A long canary gets as many as one old kid.
+ */
+
+function isServing({ stage, isApart }: Kid): boolean {
+  return stage === 'up' && !isApart
+}
+
+function countOldKids({ kids }: State, { generation }: Canary): number {
+  let count = 0
+  for (const kid of kids.values()) if (kid.generation !== generation && isServing(kid)) count++
+  return count
+}
+
+/** How many requests the canary is behind its share; negative if it is ahead. */
+function deficitOf(state: State, canary: Canary): number {
+  const { fresh, old, shareFrom, durationMs } = canary
+  const oldShares = durationMs === 0 ? 1 : Math.max(1, countOldKids(state, canary))
+  return (old.requests - shareFrom.old) / oldShares - (fresh.requests - shareFrom.fresh)
+}
+
+/** Decides which release gets the next connections. Call this before kids are ordered. */
+export function updateShare(state: State, canary: Canary): void {
+  canary.wantsTraffic = deficitOf(state, canary) >= 0
+}
+
+/** Among kids that hold equally much, a lower rank is ordered first. */
+export function rankOf(canary: Canary, { generation }: Kid): number {
+  if (generation !== canary.generation) return 0
+  return canary.wantsTraffic ? -1 : 1
+}
+
+/** Has the release that is ahead end some kept connections. `busiestOld` has answered most. */
+export function rebalance(step: Step, canary: Canary, busiestOld: KidNumber | undefined): void {
+  const { state, effects } = step
+  const fresh = kidsOfCanary(state, canary).find(isServing)
+  if (fresh === undefined || countOldKids(state, canary) === 0) return
+  const deficit = deficitOf(state, canary)
+  if (Math.abs(deficit) < 1) return
+  const kid = deficit < 0 ? fresh : busiestOld && state.kids.get(busiestOld)
+  if (!kid || !isServing(kid) || kid.parked + kid.held === 0 || !mayNotify(kid)) return
+  effects.push({ type: 'rebalance', kid: kid.number })
+}

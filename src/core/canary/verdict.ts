@@ -1,0 +1,95 @@
+/** Decides whether a new release passes or fails. docs/deploys.md states these thresholds. */
+
+import { fisherExact, type Trials } from './fisher.js'
+
+/** The responses of one release since the canary began. */
+export interface Responses {
+  /** For protocols without status codes, these are connections. */
+  readonly requests: number
+  /** Responses with status 500. */
+  readonly status500: number
+  /** Responses with any 5xx status except 503, which apps send on purpose. */
+  readonly errors: number
+}
+
+/** All that is known about one release. */
+export interface Evidence extends Responses {
+  /** How many of its kids have crashed, or were killed because they hung. */
+  readonly crashes: number
+}
+
+/** What a verdict is made from. */
+export interface Facts {
+  readonly fresh: Evidence
+  readonly old: Evidence
+  /** How long the canary is to last; 0 for the default check. */
+  readonly durationMs: number
+  /** The time since its first kid came up. */
+  readonly ageMs: number
+  /**
+   * The present attempt: how long its kid has been up, and how many good responses it has given.
+   * A crash ends an attempt, so this is undefined until the next kid is up.
+   */
+  readonly attempt: { readonly ageMs: number; readonly goodResponses: number } | undefined
+  /** No client is sending requests, so waiting would bring no evidence. */
+  readonly isQuiet: boolean
+}
+
+export type Failure = 'crashes' | 'status500' | 'errorRate'
+export type Verdict = 'wait' | 'pass' | Failure
+
+/** An attempt passes after this time, or after this many good responses. */
+export const checkDurationMs = 3_000
+const enoughGoodResponses = 20
+
+/** One death may be bad luck. The second kid confirms it. */
+export const minCrashes = 2
+const minErrors = 10
+
+const maxPOfCrashes = 0.01
+const maxPOfStatus500 = 1e-4
+/** Stricter, because a long canary repeats the test thousands of times as its counts grow. */
+const maxPOfErrorRate = 1e-6
+/** With millions of requests, even a tiny difference is significant. It must also be large. */
+const minErrorRateRatio = 1.5
+
+export function judgeRelease(facts: Facts): Verdict {
+  const { fresh, old, durationMs, ageMs, attempt, isQuiet } = facts
+  const isLong = durationMs > 0
+  if (crashesMore(fresh, old)) return 'crashes'
+  if ((!isLong || ageMs <= checkDurationMs) && mostlyAnswers500(fresh, old)) return 'status500'
+  if (isLong && hasHigherErrorRate(fresh, old)) return 'errorRate'
+  if (ageMs < durationMs) return 'wait'
+  // It crashes, but so does the old release. Further attempts might never last long enough.
+  if (fresh.crashes >= minCrashes) return 'pass'
+  if (attempt === undefined) return 'wait'
+  const isOver = attempt.goodResponses >= enoughGoodResponses || attempt.ageMs >= checkDurationMs
+  return isOver || isQuiet ? 'pass' : 'wait'
+}
+
+function crashesMore(fresh: Evidence, old: Evidence): boolean {
+  if (fresh.crashes < minCrashes) return false
+  const trials = ({ crashes, requests }: Evidence): Trials => ({
+    failed: crashes,
+    total: requests + crashes,
+  })
+  return old.crashes === 0 || fisherExact(trials(fresh), trials(old)) < maxPOfCrashes
+}
+
+function mostlyAnswers500(fresh: Responses, old: Responses): boolean {
+  if (fresh.status500 < minErrors || fresh.status500 * 2 <= fresh.requests) return false
+  return pValueOf('status500', fresh, old) < maxPOfStatus500
+}
+
+function hasHigherErrorRate(fresh: Responses, old: Responses): boolean {
+  if (fresh.errors < minErrors) return false
+  if (fresh.errors * old.requests < minErrorRateRatio * old.errors * fresh.requests) return false
+  return pValueOf('errors', fresh, old) < maxPOfErrorRate
+}
+
+function pValueOf(count: 'status500' | 'errors', fresh: Responses, old: Responses): number {
+  return fisherExact(
+    { failed: fresh[count], total: fresh.requests },
+    { failed: old[count], total: old.requests },
+  )
+}
