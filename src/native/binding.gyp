@@ -14,6 +14,7 @@
         'preforkd.c',
         'addresses.c',
         'descriptors.c',
+        'event-loop.c',
         'inspector.c',
         'options.c',
         'processes.c',

@@ -6,8 +6,12 @@
 
 #include "napi.h"
 
-extern const struct function address_calls[], descriptor_calls[], inspector_calls[], option_calls[], process_calls[],
-  socket_calls[], watch_calls[];
+extern const struct function address_calls[], descriptor_calls[], event_loop_calls[], inspector_calls[], option_calls[],
+  process_calls[], socket_calls[], watch_calls[];
+
+/* Notes that this event loop has stopped waiting, if it is the one that event-loop.c records. */
+struct uv_loop_s;
+void note_event_loop_busy(const struct uv_loop_s *loop);
 
 /* Numbers that the system defines. The table ends with a NULL name. */
 extern const struct constant {

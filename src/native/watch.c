@@ -1,6 +1,6 @@
 /*
- * The readability watch: libuv tells when a descriptor can be read. This is the only part of the addon whose objects live
- * on between calls. Read its rules before you change it.
+ * The readability watch: libuv tells when a descriptor can be read. Its objects live on between
+ * calls. Read its rules before you change it.
  */
 
 #include "calls.h"
@@ -52,6 +52,7 @@ static void watch_on_poll(uv_poll_t *poll, int status, int events) {
   napi_env env = watch->env;
   napi_handle_scope scope;
   napi_value callback, error, values[2];
+  note_event_loop_busy(poll->loop);
   if (napi_open_handle_scope(env, &scope) != napi_ok) return;
 
   napi_status called = napi_get_reference_value(env, watch->callback, &callback);

@@ -149,6 +149,8 @@ export interface Binding {
   poll(fds: Int32Array, microseconds: number): Result
   /** Waits for these events, for at most this long. Returns the events, or 0 when the time is over. */
   pollFor(fd: number, events: number, milliseconds: number): Result
+  /** Keeps the record of event-loop.ts in these numbers from now on. An addon of an earlier release lacks it. */
+  recordEventLoop?(numbers: Float64Array): Result
   watchOpen(fd: number, callback: (status: number, events: number) => void): WatchHandle | Result
   watchStart(watch: WatchHandle): Result
   watchStop(watch: WatchHandle): Result

@@ -1,6 +1,8 @@
 /** The entry of a kid: memory in which it notes its requests, and which its parent reads as a file. So nothing is sent for them. */
 
 import { classes } from '../../protocol/duration-classes.js'
+import type { KidSettings } from '../../protocol/kid-settings.js'
+import { eventLoopRecordBytes } from '../../system/event-loop.js'
 
 /** Into how many equal parts the entry divides each class, for percentiles. */
 export const partsOfClass = 4
@@ -10,6 +12,18 @@ export const entryVersion = 2
 
 /** The size of an entry, in bytes. That of an older release has no room for requests that failed. */
 export const entrySize = 8_192
+
+/** The record of the kid's event loop follows the entry in its file. An older parent has no room for it. */
+export const entryFileSize = entrySize + eventLoopRecordBytes
+
+/** Whether a kid of ours knows where a request begins and ends. */
+export function notesRequests({
+  serves,
+  blocking,
+}: Pick<KidSettings, 'serves' | 'blocking'>): boolean {
+  if (serves.kind === 'app') return true
+  return serves.kind === 'handler' && serves.protocol !== 'tcp' && blocking !== 'on'
+}
 
 /** Where its numbers are. Each takes 8 bytes. */
 export const numbers = {

@@ -1,26 +1,32 @@
-/** The scoreboard in a kid: notes the requests that it serves where the parent can read them. */
+/** The scoreboard in a kid: notes its requests, and how busy its event loop is, where the parent can read them. */
 
 import { closeSync, fstatSync } from 'node:fs'
 import { whoNoteRequests } from '../../kid/kernel/requests.js'
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'
 import { mapFile } from '../../system/descriptors.js'
+import { EventLoopRecorder } from '../../system/event-loop.js'
 import { causeOfThis } from '../http/causes.js'
 import { notesOf, whoSeeServers } from '../http/notes.js'
-import { entrySize } from './entry.js'
+import { entryFileSize, entrySize, notesRequests } from './entry.js'
 import { Entry, forgetRequests } from './kid/scoreboard-entry.js'
 
 export function attach({ inheritance }: OwnKid): KidFeature | undefined {
   const { cardFd, slowAfter, serves } = inheritance.settings
   const fd = cardFd as number
   // A parent of an older release has shorter entries. A write behind the end of a file would kill the kid.
-  const memory = mapFile(fd, Math.min(entrySize, fstatSync(fd).size))
+  const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size))
   closeSync(fd)
   if (memory === undefined) return undefined
+  const eventLoop =
+    memory.byteLength < entryFileSize ? undefined : new EventLoopRecorder(memory, entrySize)
+  // No client waits while the app loads.
+  const loaded = () => eventLoop?.start()
+  if (!notesRequests(inheritance.settings)) return { loaded }
   let entry: Entry | undefined
   // Only a kid that serves requests says so, by writing there.
   const noting = () => {
-    entry ??= new Entry(memory, slowAfter !== undefined)
+    entry ??= new Entry(memory, slowAfter !== undefined, eventLoop)
     return entry
   }
   process.on('uncaughtExceptionMonitor', () => entry?.blame(causeOfThis()?.begun ?? 0))
@@ -35,5 +41,5 @@ export function attach({ inheritance }: OwnKid): KidFeature | undefined {
       noting().ends(place, { begun, ended: performance.now(), status, method, url })
   })
   // Those that have warmed the kid were no client's.
-  return { warm: async () => forgetRequests(memory) }
+  return { loaded, warm: async () => forgetRequests(memory) }
 }

@@ -3,13 +3,18 @@
 import { closeSync, ftruncateSync, readSync } from 'node:fs'
 import type { ToldEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/numbers.js'
-import type { Options } from '../../options/registry.js'
+import { isOwn } from '../../options/serves.js'
 import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
 import type { WantedKid } from '../../parent/kids/spawn/wanted-kid.js'
 import type { Attached, Occupation } from '../../parent/loop/attached.js'
 import { attachToServers, type Preforker } from '../../parent/server/preforker.js'
 import { openMemoryFile } from '../../system/descriptors.js'
-import { type Entry, entrySize, readEntry } from './entry.js'
+import {
+  type EventLoopRecord,
+  eventLoopRecordBytes,
+  readEventLoopRecord,
+} from '../../system/event-loop.js'
+import { type Entry, entryFileSize, entrySize, readEntry } from './entry.js'
 import { occupationOf } from './parent/occupation.js'
 import { RequestBook } from './parent/request-records.js'
 import { answered, RequestSums } from './parent/request-sums.js'
@@ -33,10 +38,10 @@ export class Scoreboard implements Attached {
   }
 
   forKid({ options, numbers }: WantedKid): KidPart | undefined {
-    const fd = notesRequests(options) ? openMemoryFile() : undefined
+    const fd = isOwn(options.serves) ? openMemoryFile() : undefined
     // There are systems without files in memory.
     if (fd === undefined) return undefined
-    ftruncateSync(fd, entrySize)
+    ftruncateSync(fd, entryFileSize)
     this.#files.set(numbers.number, fd)
     return { fds: { cardFd: fd } }
   }
@@ -67,6 +72,13 @@ export class Scoreboard implements Attached {
     return ofKids.size > 0 || answered(sums) > 0 ? { sums, ofKids } : undefined
   }
 
+  /** Undefined if the kid does not record its event loop. */
+  eventLoopOf(kid: KidNumber): EventLoopRecord | undefined {
+    const fd = this.#files.get(kid)
+    const size = fd === undefined ? 0 : readSync(fd, bytes, 0, eventLoopRecordBytes, entrySize)
+    return size === eventLoopRecordBytes ? readEventLoopRecord(bytes) : undefined
+  }
+
   #sumUp(kid: KidNumber, sums: RequestSums): Entry | undefined {
     const entry = this.#read(kid)
     if (entry === undefined) return undefined
@@ -81,12 +93,6 @@ export class Scoreboard implements Attached {
     const isRead = fd !== undefined && readSync(fd, bytes, 0, entrySize, 0) === entrySize
     return isRead ? readEntry(bytes) : undefined
   }
-}
-
-/** Whether the kid is one of ours that knows where a request begins and ends. */
-function notesRequests({ serves, blocking }: Options): boolean {
-  if (serves.kind === 'app') return true
-  return serves.kind === 'handler' && serves.protocol !== 'tcp' && blocking !== 'on'
 }
 
 attachToServers((server) => new Scoreboard(server))

@@ -1,8 +1,4 @@
-/**
- * Sends `overloadReply` to connections that are shed, and closes them without a reset. Closing a
- * socket with unread bytes resets it, and so do bytes that arrive later; the client may then lose
- * the reply. So the parent discards what still comes until the client closes, within limits.
- */
+/** Sends `overloadReply` to connections that are shed, and closes them without a reset. */
 
 import { SystemError } from '../../errors.js'
 import { closeAccepted, mayGiveMore, read, shutdownWrite, write } from '../../system/descriptors.js'
@@ -30,6 +26,10 @@ interface Connection {
   watch: Watch | undefined
 }
 
+/**
+ * Closing a socket with unread bytes resets it, and so do bytes that arrive later; the client may
+ * then lose the reply. So this discards what still comes until the client closes, within limits.
+ */
 export class LingeringClose {
   /** All have the same timeout, so the first is the next to expire, and one timer is enough. */
   readonly #connections = new Set<Connection>()

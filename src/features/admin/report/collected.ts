@@ -3,11 +3,13 @@
 import { performance } from 'node:perf_hooks'
 import type { Parent } from '../../../parent/loop/parent.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
+import { monotonicOffset } from '../../../system/event-loop.js'
 import { Overloads } from '../../overload-log/in-parent.js'
 import type { Spell } from '../../overload-log/spell.js'
 import { Scoreboard } from '../../scoreboard/in-parent.js'
 import type { ClientCounts } from '../door.js'
 import { ClientShare } from './client-share.js'
+import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
 import { Feed } from './feed.js'
 import { History } from './history.js'
 import { Processes } from './processes.js'
@@ -20,6 +22,8 @@ export class Collected {
   readonly samples = new Samples()
   readonly processes = new Processes()
   readonly requests = new Requests()
+  /** By the number of the kid. */
+  eventLoops = new Map<number, EventLoopHistory>()
   /** For the balancer that asks the agent. */
   readonly share = new ClientShare()
   readonly history: History
@@ -38,11 +42,35 @@ export class Collected {
     const { parent } = server
     if (parent === undefined) return
     this.#lookAtOverload()
+    const lookedAt = performance.now()
     processes.look(parent)
     const scoreboard = server.part(Scoreboard)
-    if (scoreboard !== undefined) requests.look(scoreboard)
+    if (scoreboard !== undefined) {
+      requests.look(scoreboard)
+      this.#sampleEventLoops(parent, scoreboard, lookedAt)
+    }
     const sample = sampleOf(parent.state, waitingAt(parent), processes, requests.report(1))
     this.samples.add(sample, (seconds) => requests.report(seconds))
+  }
+
+  /** Of many kids, only some have had their processes read since `lookedAt`. */
+  #sampleEventLoops({ state }: Parent, scoreboard: Scoreboard, lookedAt: number): void {
+    const before = this.eventLoops
+    this.eventLoops = new Map()
+    for (const { number, ping } of state.kids.values()) {
+      // The clock comes first: if the parent is held up in between, the turn must not look longer.
+      const now = performance.now()
+      const record = scoreboard.eventLoopOf(number)
+      if (record === undefined) continue
+      const usage = this.processes.of(number)
+      const history = addEventLoopSample(before.get(number), {
+        now: monotonicOffset + now,
+        record,
+        cpuTime: usage !== undefined && usage.at >= lookedAt ? usage.mainCpu : undefined,
+        unresponsiveFor: ping?.isLate ? now - ping.since : 0,
+      })
+      this.eventLoops.set(number, history)
+    }
   }
 
   #lookAtOverload(): void {

@@ -16,6 +16,8 @@ export interface Usage {
   readonly cpu: number
   /** The part of one processor that it used since the last look, from 0 on; 2 for two processors. */
   readonly load: number
+  /** Processor time of its main thread, in milliseconds; undefined if the system does not tell. */
+  readonly mainCpu: number | undefined
   /** For how many milliseconds its main thread has waited for a processor since its start; 0 if the system does not tell. */
   readonly waited: number
   /** The part of the time since the last look for which it waited. */
@@ -61,8 +63,16 @@ function usageOf(pid: number | 'self', before?: Usage): Usage | undefined {
   if (stat === undefined) return undefined
   const { rss, cpu } = stat
   const at = performance.now()
-  const waited = coreTimesOf(pid)?.waited ?? 0
+  const { ran: mainCpu, waited = 0 } = coreTimesOf(pid) ?? {}
   const part = (now: number, then = now) =>
     Math.max(0, now - then) / Math.max(1, at - (before?.at ?? 0))
-  return { rss, cpu, load: part(cpu, before?.cpu), waited, wait: part(waited, before?.waited), at }
+  return {
+    rss,
+    cpu,
+    mainCpu,
+    load: part(cpu, before?.cpu),
+    waited,
+    wait: part(waited, before?.waited),
+    at,
+  }
 }

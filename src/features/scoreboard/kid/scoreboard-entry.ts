@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Kid } from '../../../kid/kernel/handler/handler.js'
+import type { EventLoopRecorder } from '../../../system/event-loop.js'
 import type { Note, Reader } from '../../http/notes.js'
 import { entrySize, entryVersion, failed, longestText, numbers, partOf, running } from '../entry.js'
 
@@ -21,13 +22,15 @@ type Ended = Omit<Note, 'kept'>
 export class Entry implements Reader<number> {
   /** Whether the parent wants to know how long requests have waited before. It costs a system call. */
   readonly #measuresWaits: boolean
+  readonly #eventLoop: EventLoopRecorder | undefined
   readonly #numbers: Float64Array
   readonly #bytes: Uint8Array
   #keptAt = 0
   readonly #free = Array.from({ length: shared }, (_, at) => shared - 1 - at)
 
   /** `memory` has the size of an entry and is all zeros. That of an older parent is shorter. */
-  constructor(memory: ArrayBuffer, measuresWaits = false) {
+  constructor(memory: ArrayBuffer, measuresWaits = false, eventLoop?: EventLoopRecorder) {
+    this.#eventLoop = eventLoop
     this.#measuresWaits = measuresWaits
     this.#numbers = new Float64Array(memory)
     this.#bytes = new Uint8Array(memory)
@@ -37,6 +40,7 @@ export class Entry implements Reader<number> {
 
   /** A request begins. Returns its place, for its end. Texts are as the client has sent them, one character for each byte. */
   begin(now: number, method: string, url: string, id: string | undefined, waited = 0): number {
+    this.#eventLoop?.noteBusy(now)
     const place = this.#free.pop() ?? shared
     const at = running.first + place * running.size
     const length = this.#name(at, method, url)

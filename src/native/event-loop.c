@@ -1,0 +1,86 @@
+/*
+ * Records how busy the event loop is, into memory that another process reads. A prepare handle
+ * runs before each poll and a check handle after it. Neither keeps the loop from sleeping, so an
+ * idle process is never woken for this. src/system/event-loop.ts describes the numbers.
+ */
+
+#include "calls.h"
+
+#include <uv.h>
+
+enum { BUSY, BUSY_SINCE, LONGEST, SECONDS = 8, NUMBERS = LONGEST + 2 * SECONDS };
+
+/* One for the process, until it ends. Only the main thread records. */
+static struct {
+  uv_prepare_t prepare;
+  uv_check_t check;
+  volatile double *numbers;
+  /* What working_time() was at the end of the last turn. */
+  double turn_start;
+} recorder;
+
+static double now_ms(void) {
+  return (double)uv_hrtime() / 1e6;
+}
+
+/* A clock that stands still while the loop waits in the kernel for events. */
+static double working_time(uv_loop_t *loop, double now) {
+  return now - (double)uv_metrics_idle_time(loop) / 1e6;
+}
+
+static void before_poll(uv_prepare_t *handle) {
+  double now = now_ms(), turn_end = working_time(handle->loop, now);
+  double turn = turn_end - recorder.turn_start;
+  recorder.turn_start = turn_end;
+  recorder.numbers[BUSY_SINCE] = 0;
+  recorder.numbers[BUSY] += turn;
+
+  uint64_t second = (uint64_t)(now / 1000);
+  volatile double *longest = recorder.numbers + LONGEST + 2 * (second % SECONDS);
+  if (longest[0] == (double)second && longest[1] >= turn) return;
+  longest[1] = turn;
+  longest[0] = (double)second;
+}
+
+/* libuv has run the callbacks for I/O within its poll, so the turn has begun before now. */
+static void after_poll(uv_check_t *handle) {
+  double now = now_ms();
+  recorder.numbers[BUSY_SINCE] = now - (working_time(handle->loop, now) - recorder.turn_start);
+}
+
+void note_event_loop_busy(const struct uv_loop_s *loop) {
+  if (loop != recorder.prepare.loop) return;
+  if (recorder.numbers[BUSY_SINCE] == 0) recorder.numbers[BUSY_SINCE] = now_ms();
+}
+
+/* recordEventLoop(numbers): a Float64Array whose memory is never freed. */
+static napi_value record_event_loop(napi_env env, napi_callback_info info) {
+  napi_value values[1];
+  napi_typedarray_type type;
+  size_t length;
+  void *data;
+  uv_loop_t *loop;
+  CHECK(arguments(env, info, 1, values));
+  CHECK(napi_get_typedarray_info(env, values[0], &type, &length, &data, NULL, NULL));
+  CHECK(napi_get_uv_event_loop(env, &loop));
+  if (type != napi_float64_array || length < NUMBERS) return number(env, -EINVAL);
+  if (recorder.numbers != NULL) return number(env, -EALREADY);
+
+  double now = now_ms();
+  recorder.numbers = data;
+  recorder.numbers[BUSY_SINCE] = now;
+  recorder.turn_start = working_time(loop, now);
+  /* libuv documents that these four always succeed. */
+  (void)uv_prepare_init(loop, &recorder.prepare);
+  (void)uv_prepare_start(&recorder.prepare, before_poll);
+  (void)uv_check_init(loop, &recorder.check);
+  (void)uv_check_start(&recorder.check, after_poll);
+  uv_unref((uv_handle_t *)&recorder.prepare);
+  uv_unref((uv_handle_t *)&recorder.check);
+  return number(env, 0);
+}
+
+const struct function event_loop_calls[] = {
+  { "recordEventLoop", record_event_loop },
+  { NULL },
+};
