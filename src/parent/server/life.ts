@@ -18,7 +18,7 @@ import { descriptorsWarning } from '../../system/processes/limits.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { Outcome } from '../kids/outcome.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
-import type { Attached, KeyedListener } from '../loop/attached.js'
+import type { Attached, Handover, KeyedListener } from '../loop/attached.js'
 import { Parent } from '../loop/parent.js'
 import type { ParentEvents } from '../loop/parent-events.js'
 import { Releases } from '../loop/releases.js'
@@ -57,6 +57,8 @@ export class Life {
   #phase: 'new' | 'starting' | 'draining' | 'quitting' | 'started' | 'stopped' = 'new'
   #left: readonly KeyedListener[] = []
   #upKids = 0
+  /** The time for all first kids is over, so the server has started when one is up. */
+  #isOverdue = false
   /** Why the server stops, if it was not asked to. */
   #failure: PreforkdError | undefined
   /** Processes of kids that SIGKILL did not end, by what to call them; and whether that is still so. */
@@ -146,7 +148,7 @@ export class Life {
       if (this.options.listen.length === 0 && handover !== undefined) {
         this.#left = handover.claimAll().sort((a, b) => Number(isHanded(b)) - Number(isHanded(a)))
       }
-      await this.#startParent(on, handover?.firstKid)
+      await this.#startParent(on, handover)
     } catch (error) {
       handover?.discard(reasonOf(error))
       if (this.announcer.log.isElsewhere) this.announcer.logger.error(reasonOf(error))
@@ -200,7 +202,7 @@ export class Life {
     if (this.parent?.state.kids.get(kid)?.isApart) return
     this.#upKids++
     if (this.delay.isOn) this.parent?.notify('closing', kid)
-    if (this.#upKids >= this.options.startKids) this.ready.settle()
+    if (this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
   }
 
   /** Every kid is gone, and the parent has ended. */
@@ -233,19 +235,23 @@ export class Life {
     return error
   }
 
-  async #startParent(on: ParentEvents, firstKid?: number): Promise<void> {
+  async #startParent(on: ParentEvents, handover: Handover | undefined): Promise<void> {
     checkServerCommand(this.options, this.listeners)
     const releases = new Releases(this.options, (message) => this.announcer.logger.info(message))
-    const parent = new Parent(releases, this.listeners, on, this.attached, firstKid)
+    const parent = new Parent(releases, this.listeners, on, this.attached, handover?.firstKid)
     this.parent = parent
     for (const each of this.attached) each.begin?.()
     parent.start()
     if (this.options.startKids === 0) this.ready.settle()
     if (this.#phase !== 'starting') this.#stopParent(parent, this.#phase === 'draining')
     await pTimeout(this.ready.promise, {
-      milliseconds: parent.state.settings.readyTimeout,
+      // A program has no readyTimeout by default, but the old parent of an upgrade may give it one.
+      milliseconds: (handover === undefined ? parent.state.settings : this.options).readyTimeout,
       // If some kids are up, the server has started. If none is, the parent is about to say why.
-      fallback: () => (this.#upKids > 0 ? undefined : this.ready.promise),
+      fallback: () => {
+        this.#isOverdue = true
+        return this.#upKids > 0 ? undefined : this.ready.promise
+      },
     })
   }
 
