@@ -118,6 +118,7 @@ withWorker(
 for (const [title, options] of [
   ['with reloadStep 0', { reloadStep: 0, logs: [cutTimer] }],
   ['if it is due after leaveTimeout', { leaveTimeout: 100_000, logs: [cutTimer] }],
+  ['with waitForWork off', { waitForWork: 'off' }],
 ] as const) {
   withWorker(`a reload does not wait for a timer ${title}`, options, async (t, served, done) => {
     await bodyOf(served, '/forgotten%20timer')

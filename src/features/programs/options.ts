@@ -31,6 +31,14 @@ export const programRows = {
     readers: ['parent', 'kid'],
     needs: { options: { app: 'any' }, why: 'a handler module has setup for that' },
   },
+  waitForWork: {
+    kind: choice(['on', 'off']),
+    default: 'on',
+    meaning:
+      'Whether a draining kid waits for the I/O, child processes and timers that the program given as app has pending after its responses.',
+    readers: ['kid'],
+    needs: { options: { app: 'any' }, why: 'a handler module has teardown for that' },
+  },
 } satisfies Rows
 
 declare module '../../options/registry.js' {

@@ -76,7 +76,8 @@ export class App {
     this.#own = own
     this.#claims = claims
     this.#role = role
-    this.#work = new UnfinishedWork(own, this.#ports)
+    // Parents of earlier releases do not send the option.
+    if (this.#settings.waitForWork !== 'off') this.#work = new UnfinishedWork(own, this.#ports)
     // Any number of connections may wait until the program listens again.
     this.#news.setMaxListeners(0)
     this.#servers = new Servers(claims, {

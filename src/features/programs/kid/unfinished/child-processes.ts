@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from 'node:child_process'
 import { subscribe } from 'node:diagnostics_channel'
+import { isUnreferenced, watchRefs } from './refs.js'
 
 /** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
 const outputGraceMs = 100
@@ -10,16 +11,17 @@ export class ChildProcesses {
   /** When each was started. */
   readonly #running = new Map<ChildProcess, number>()
 
-  /** Children that were started before this call are long-lived helpers, and are not tracked. */
+  /** Tracks all that are started from now on. */
   constructor() {
     subscribe('child_process', (message) => {
       const { process: child } = message as { process: ChildProcess }
+      watchRefs(child)
       // Node.js publishes the object before it spawns, which may fail.
       process.nextTick(() => this.#track(child))
     })
   }
 
-  /** Children that are running now belong to no request either. */
+  /** Children that are running now belong to no request: they are long-lived. */
   markBackground(): void {
     this.#running.clear()
   }
@@ -27,7 +29,7 @@ export class ChildProcesses {
   /** The commands of the ref'd children that were started at `since` or later. */
   startedSince(since: number): string[] {
     return [...this.#running]
-      .filter(([child, startedAt]) => startedAt >= since && hasRef(child))
+      .filter(([child, startedAt]) => startedAt >= since && !isUnreferenced(child))
       .map(([child]) => child.spawnfile)
   }
 
@@ -38,9 +40,4 @@ export class ChildProcesses {
     child.once('close', forget)
     child.once('exit', () => setTimeout(forget, outputGraceMs).unref())
   }
-}
-
-function hasRef(child: ChildProcess): boolean {
-  const handle = Reflect.get(child, '_handle') as { hasRef(): boolean } | null
-  return handle?.hasRef() ?? true
 }

@@ -1,6 +1,7 @@
 /** Tracks the outbound sockets of a program, for what TCP_INFO cannot say about them. */
 
 import { Socket } from 'node:net'
+import { isUnreferenced, watchRefs } from './refs.js'
 
 interface Outbound {
   /** Set for a Unix socket. */
@@ -9,18 +10,13 @@ interface Outbound {
   readAtWrite?: number
 }
 
-interface Handle {
-  hasRef?(): boolean
-  /** The TCP handle beneath TLS. */
-  readonly _parent?: Handle
-}
-
 export class OutboundSockets {
   readonly #sockets = new Map<Socket, Outbound>()
   readonly #subscriptions = new WeakSet<Socket>()
 
   /** Wraps `connect()`. Call it before the program runs: database pools connect at startup. */
   constructor() {
+    watchRefs(Socket.prototype)
     const { connect } = Socket.prototype
     const track = (socket: Socket, args: unknown[]) => this.#track(socket, pathOf(args))
     Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
@@ -71,11 +67,6 @@ function awaitsAnswer(socket: Socket, { readAtWrite }: Outbound): boolean {
   if (readAtWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
   if (socket.writableLength > 0) return true
   return socket.readable && socket.readableFlowing !== null && socket.bytesRead === readAtWrite
-}
-
-function isUnreferenced(socket: Socket): boolean {
-  const handle = Reflect.get(socket, '_handle') as Handle | null
-  return (handle?._parent ?? handle)?.hasRef?.() === false
 }
 
 /** The path in the arguments of `connect()`. `net.connect()` passes them as one array. */

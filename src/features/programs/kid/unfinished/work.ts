@@ -100,7 +100,9 @@ export class UnfinishedWork {
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref())
       const busyShare = (busyTime() - busyBefore) / (performance.now() - since)
       const isComputing = busyShare > minBusyShare || hasBusyThread()
-      const work = [...this.#pendingIo(since), ...(isComputing ? [one('a computation')] : [])]
+      const work = this.#pendingIo(since)
+      // On a busy machine any activity looks like this, so name it only if nothing else is left.
+      if (isComputing && work.length === 0) work.push(one('a computation'))
       if (performance.now() >= this.#kid.workDeadline) return work
       if (work.length === 0 && !this.#awaitsChild() && !this.#awaitsTimer()) return []
     }
