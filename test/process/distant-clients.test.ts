@@ -9,7 +9,7 @@ import { Run } from '../harness/run.js'
 import { fixture } from '../harness/served.js'
 import { findPeer, without } from './peers.js'
 
-const skip = without('unshare', 'nsenter', 'ip', 'python3') || whyNoNetwork()
+const skip = without('unshare', 'nsenter', 'ip', 'python3', 'setpriv') || whyNoNetwork()
 
 /** Why there can be no cable between two networks, or false. */
 function whyNoNetwork(): string | false {
@@ -65,14 +65,25 @@ test('an idle connection is kept for longer if its client is near, as a proxy is
   await close()
 })
 
-for (const host of ['0.0.0.0', '[::]']) {
-  test(`a stop of ${host} resets no client that is far away`, { skip }, async (t) => {
+/** Recent kernels refuse a socket filter to such a server, which then keeps clients out in another way. */
+const unprivileged = ['setpriv', '--bounding-set=-net_admin,-net_raw', '--inh-caps=-all']
+
+for (const [host, who, by] of [
+  ['0.0.0.0', 'as root', []],
+  ['[::]', 'as root', []],
+  ['0.0.0.0', 'without CAP_NET_ADMIN', unprivileged],
+  ['[::]', 'without CAP_NET_ADMIN', unprivileged],
+] as const) {
+  test(`a stop of ${host} ${who} resets no client that is far away`, { skip }, async (t) => {
     const { near, far, close } = await networks(t, 100)
     const handler = ['--handler', fixture('handlers/waits-for-words.js'), '--kids', '2']
     // Nobody queues, which would give the others the time that they need.
     handler.push('--slots', '100')
     const args = [...handler, '--listen', `${host}:8000`, '--control', 'off']
-    const run = new Run(t, args, { node: findPeer('nsenter') as string, flags: [...near, node] })
+    const run = new Run(t, args, {
+      node: findPeer('nsenter') as string,
+      flags: [...near, ...by, node],
+    })
     await run.ready()
     const visitors = spawn('nsenter', [...far, node, fixture('visitors.mjs'), '8000', '192.0.2.1'])
     t.teardown(() => visitors.kill('SIGKILL'))

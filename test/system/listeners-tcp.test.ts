@@ -1,5 +1,6 @@
 /** TCP listeners: the queue's length, accepting, flags, families and what goes wrong. */
 
+import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { ListenError } from '../../src/errors.js'
 import { formatListenAddress } from '../../src/options/listen-address.js'
@@ -90,6 +91,39 @@ t.test('a listener that was handed in goes on taking clients for its owner', asy
   await queued(t, listener)
   t.equal(refuseNew(listener), process.platform === 'linux', 'one of our own does not')
 })
+
+for (const host of ['127.0.0.1', '::']) {
+  t.test(
+    `refuseNew on ${host} keeps the backlog, and lets no new client in`,
+    {
+      skip: process.platform !== 'linux' && 'needs Linux',
+    },
+    async (t) => {
+      const listener = await listening(t, { ...anyPort, host })
+      const address = {
+        ...anyPort,
+        host: host === '::' ? '127.0.0.1' : host,
+        port: portOf(listener),
+      }
+      const early = await queued(t, listener, address)
+      t.equal(refuseNew(listener), true)
+      const late = client(address).then(
+        (socket) => void socket.destroy(),
+        (error) => error.code,
+      )
+      // By then it has sent its SYN, which loopback delivers within connect().
+      await setImmediate()
+      early.write('x')
+      const fd = accept(listener.fd)
+      await until(() => binding.peek(fd, Buffer.alloc(1)) === 1)
+      t.equal(waiting(listener), 0, 'the late client is not in the backlog')
+      close(fd)
+      // If its SYN was dropped, it is refused when it sends that again.
+      binding.shutdownRead(listener.fd)
+      t.equal(await late, 'ECONNREFUSED')
+    },
+  )
+}
 
 t.test('a host name is looked up', async (t) => {
   const { address } = await listening(t, { ...anyPort, host: 'localhost' })

@@ -75,8 +75,8 @@ export function reopenListener({ fd, address }: Listener, backlog: number): void
 }
 
 /**
- * Ignores new clients from now on. They try again after a second, and are refused if the listener is closed by then. Returns
- * false if that is not possible, or if others go on using the listener.
+ * Lets no new client connect from now on. It is refused at once, or when it retries after a second
+ * (see sockets.c). Returns false if that is not possible, or if others go on using the listener.
  */
 export function refuseNew(listener: Listener): boolean {
   return !listener.inherited && listener.depthKnown && binding.refuseNew(listener.fd) === 0
