@@ -1,4 +1,7 @@
-/** Runs the tests: those of `npm test`, the others (`--long`), `--all`, or the files that are named. TAP=1 prints TAP. */
+/**
+ * Runs the tests: those of `npm test`, the others (`--long`), `--all`, or the files that are named.
+ * TAP=1 prints TAP. SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those.
+ */
 
 import { readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -7,6 +10,7 @@ import t from 'tap'
 import { commandFor, compileAll } from './compile.mjs'
 import { long } from './long.mjs'
 import './modules.mjs'
+import { logSkipped, onlyTitles, readSkipLog, watchTests } from './skipped.mjs'
 
 /** Of a process that runs tests, in seconds; a busy machine needs more than an idle one. */
 process.env.TAP_TIMEOUT ??= '1200'
@@ -25,7 +29,6 @@ const countsItsOwn =
 const together = 6
 
 const named = process.argv.slice(2)
-const files = chosen(named[0])
 
 function chosen(what) {
   if (what === undefined) return shortTests()
@@ -57,25 +60,40 @@ function dealt(files) {
   return Array.from({ length: count }, (_, at) => files.filter((_, i) => i % count === at))
 }
 
-async function run(files, program) {
+/** Runs one process, or only its tests with these `titles`. */
+async function run({ files, titles }, program) {
   const [first] = files
   const [command, ...args] = commandFor(program)
   const name = files.length > together ? `${first} and ${files.length - 1} more` : files.join(' ')
-  await t.spawn(command, args, { buffered: true, timeout, stdio: 'pipe' }, name)
+  const { SKIP_LOG, ...env } = { ...process.env, ...(titles && onlyTitles(titles)) }
+  const done = t.spawn(command, args, { buffered: true, timeout, stdio: 'pipe', env }, name)
+  const { reported, skipped } = watchTests(done.subtest.parser)
+  await done
+  if (SKIP_LOG !== undefined) logSkipped(SKIP_LOG, files, skipped)
+  for (const title of titles ?? []) {
+    if (!reported.has(title)) t.fail(`"${title}" was skipped before, and is not in ${name} now`)
+  }
+}
+
+/** Divides the files among processes. */
+function processesFor(files) {
+  const [computing, older] = [pure, released].map((kind) => files.filter((file) => kind.test(file)))
+  const alone = files.filter((file) => countsItsOwn.test(file))
+  const others = files.filter(
+    (file) => ![pure, released, countsItsOwn].some((kind) => kind.test(file)),
+  )
+  const mixed = dealt(others).sort((one, other) => slowIn(other) - slowIn(one))
+  const groups = [computing, older, ...mixed, ...alone.map((file) => [file])]
+  return groups.filter((files) => files.length > 0).map((files) => ({ files }))
 }
 
 if (process.env.TAP !== '1') report('terse', t, new Map())
 
-const [computing, older] = [pure, released].map((kind) => files.filter((file) => kind.test(file)))
-const alone = files.filter((file) => countsItsOwn.test(file))
-const others = files.filter(
-  (file) => ![pure, released, countsItsOwn].some((kind) => kind.test(file)),
-)
 const cores = availableParallelism()
 // They wait for processes and clients more than they compute. CI has the time to disturb them less.
 t.jobs = process.env.CI === undefined ? 2 * cores : cores
-const mixed = dealt(others).sort((one, other) => slowIn(other) - slowIn(one))
-const groups = [computing, older, ...mixed, ...alone.map((file) => [file])]
-const processes = groups.filter((files) => files.length > 0)
-const programs = await compileAll(Object.fromEntries(processes.map((files) => [files[0], files])))
-await Promise.all(processes.map((files, at) => run(files, programs[at])))
+const processes = named[0] === '--skipped' ? readSkipLog(named[1]) : processesFor(chosen(named[0]))
+const programs = await compileAll(
+  Object.fromEntries(processes.map(({ files }) => [files[0], files])),
+)
+await Promise.all(processes.map((each, at) => run(each, programs[at])))

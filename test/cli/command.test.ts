@@ -9,6 +9,7 @@ import { fairNow } from '../harness/fair-time.js'
 import { shortDirectory } from '../harness/places.js'
 import { isAlive, lookAt, pass, signal, until } from '../harness/processes.js'
 import { fixture, Run, type RunOptions, serve } from '../harness/run.js'
+import { noOtherUser } from '../process/another-user.js'
 
 const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
@@ -108,21 +109,9 @@ function privilegedNode(t: Test): string | undefined {
   return status === 0 ? node : undefined
 }
 
-test('when the parent is killed its kids end, idle or in a busy loop, also if the kernel forgets to tell them', async (t) => {
-  const loops = handler('loops-forever')
-  const cases: [string, readonly string[], RunOptions?][] = [
-    ['idle', handler('says-its-pid')],
-    ['busy', loops],
-  ]
-  if (process.getuid?.() === 0) {
-    const node = privilegedNode(t)
-    // The kernel forgets it for a program with capabilities, and for one that has called these.
-    if (node === undefined) t.comment('not tried with capabilities: needs setcap')
-    else cases.push(['with capabilities', loops, { node, uid: 65_534 }])
-    const becomes = fixture('listening/becomes-nobody.js')
-    for (const call of ['setuid', 'seteuid', 'setgid', 'setegid'])
-      cases.push([call, [becomes, call]])
-  }
+type Case = [what: string, args: readonly string[], options?: RunOptions]
+
+async function kidsEndWithKilledParent(t: Test, cases: readonly Case[]): Promise<void> {
   for (const [what, args, options] of cases) {
     const run = await serve(t, ['--kids', '2', ...args], options)
     const { kids } = run
@@ -134,4 +123,23 @@ test('when the parent is killed its kids end, idle or in a busy loop, also if th
     t.ok(lasted < 1_000, `${what}: ${lasted.toFixed()} ms`)
     t.equal(await run.end(t), 'SIGKILL')
   }
+}
+
+test('when the parent is killed its kids end, idle or in a busy loop', (t) =>
+  kidsEndWithKilledParent(t, [
+    ['idle', handler('says-its-pid')],
+    ['busy', handler('loops-forever')],
+  ]))
+
+test('when the parent is killed its kids end, also if the kernel has cleared PDEATHSIG', {
+  skip: noOtherUser,
+}, async (t) => {
+  // The kernel clears it for a program with capabilities, and for one that has called these.
+  const becomes = fixture('listening/becomes-nobody.js')
+  const calls = ['setuid', 'seteuid', 'setgid', 'setegid']
+  const cases = calls.map((call): Case => [call, [becomes, call]])
+  const node = privilegedNode(t)
+  if (node === undefined) t.comment('not tried with capabilities: needs setcap')
+  else cases.push(['with capabilities', handler('loops-forever'), { node, uid: 65_534 }])
+  await kidsEndWithKilledParent(t, cases)
 })

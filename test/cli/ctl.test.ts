@@ -113,13 +113,12 @@ test('what is no server, or does not answer, is found out', async (t) => {
 })
 
 test('list finds the server of this user in the usual place, which a new one tidies up', async (t) => {
-  const env = { XDG_RUNTIME_DIR: t.testdir() }
-  const run = new Run(t, [...withoutKids, '--name', 'found'], { env })
+  const run = new Run(t, [...withoutKids, '--name', 'found'])
   await run.ready()
-  const list = JSON.parse(await printed(t, ['list', '--json'], { env }))
+  const list = JSON.parse(await printed(t, ['list', '--json']))
   const listed = list.find(({ pid }: { pid: number }) => pid === run.pid)
   t.match(listed, { name: 'found', kids: [] })
-  const status = await printed(t, ['ctl', 'status', '--pid', `${run.pid}`], { env })
+  const status = await printed(t, ['ctl', 'status', '--pid', `${run.pid}`])
   t.match(status, /^server +found, /)
   await run.stop(t)
   t.notOk((await findServers()).found.some(({ report }) => report.pid === run.pid))

@@ -31,6 +31,7 @@ function withTls(
   wanted: readonly Wanted[],
   options: ServerOptions | ((...pairs: Pairs) => ServerOptions),
   body: (t: Test, served: Served, ...pairs: Pairs) => Promise<void>,
+  skip: string | false = false,
 ): void {
   let pairs: Pairs
   const make = (t: Test) => {
@@ -40,7 +41,7 @@ function withTls(
     const others = typeof options === 'function' ? options(...pairs) : options
     return { listen: '127.0.0.1:0?tls', ...files, ...others }
   }
-  withServerUnless(noOpenssl, title, make, (t, served) => body(t, served, ...pairs))
+  withServerUnless(noOpenssl || skip, title, make, (t, served) => body(t, served, ...pairs))
 }
 
 /** The same with one certificate, and with two names, so that kids read first which one is asked for. */
@@ -371,7 +372,7 @@ withTls(
 withTls(
   'kids of another user speak TLS with a key that only root may read, and have it nowhere but in their memory',
   [{}],
-  { ...http, ...(noOtherUser === false && { user: 'nobody' }) },
+  { ...http, user: 'nobody' },
   async (t, served, { key }) => {
     t.match(await ask(served), { encrypted: true })
     const [pid] = served.living
@@ -386,4 +387,5 @@ withTls(
       'the kid to have neither a client nor the pipe with the key',
     )
   },
+  noOtherUser,
 )

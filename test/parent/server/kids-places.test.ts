@@ -29,8 +29,7 @@ const kids: Identity = {
   shell: undefined,
   changes: true,
 }
-const isRoot = process.geteuid?.() === 0
-const notAsRoot = isRoot ? false : 'needs root'
+const notAsRoot = process.geteuid?.() !== 0 && 'needs root'
 
 /** A directory whose ancestors are nobody's but root's, or ours, or keep what is theirs, as /tmp does. */
 function directory(t: Test): string {
