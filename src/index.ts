@@ -31,9 +31,11 @@ export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/regis
 export type { Protocol } from './options/serves.js'
 export type { ReleaseStatus } from './parent/loop/releases.js'
 export type { PreforkerEvents } from './parent/news/events.js'
+export type { CanaryStatus, ComparedRelease } from './parent/server/canary-status.js'
 export type { DetachedStatus } from './parent/server/connection-reports.js'
 export { createPreforker } from './parent/server/create.js'
 export type { Preforker } from './parent/server/preforker.js'
+export type { ReloadMode } from './parent/server/reload-mode.js'
 export type { RollbackResult } from './parent/server/reloads.js'
 export type {
   KidStatus,

@@ -23,7 +23,7 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
   version: ['--version'],
 }
 /** Commands of ctl that yield to a program of the same name, which older versions would run. */
-const unlessProgram = ['rollback']
+const unlessProgram = ['rollback', 'promote']
 /** The commands of ctl that people type without it, every day. */
 export const everyday = ['status', 'reload', 'stop', ...unlessProgram]
 /** The first words that the command knows. */

@@ -4,6 +4,7 @@ import type { Kind } from './kinds.js'
 import type { Pool, Reader, Row, Rows, Rule } from './row.js'
 import { acceptingRows } from './rows/accepting.js'
 import { clientRows } from './rows/clients.js'
+import { canaryRule, deployRows } from './rows/deploys.js'
 import { hookRows } from './rows/hooks.js'
 import { logRows } from './rows/logs.js'
 import { poolRows } from './rows/pool.js'
@@ -14,6 +15,7 @@ import type { Serves } from './serves.js'
 /** Not the type of one object: the comments that editors show stand in the types of its parts. */
 type OwnRows = typeof servingRows &
   typeof poolRows &
+  typeof deployRows &
   typeof acceptingRows &
   typeof clientRows &
   typeof processRows &
@@ -46,6 +48,7 @@ export function addOptions(added: Rows, after?: string, rules: readonly Rule[] =
 for (const own of [servingRows, poolRows, acceptingRows, clientRows, processRows, logRows]) {
   addOptions(own)
 }
+addOptions(deployRows, 'reloadStep', [canaryRule])
 addOptions(hookRows)
 
 export type { Pool } from './row.js'

@@ -55,12 +55,14 @@ test('words of other process managers have the meaning that they have there', as
   t.throws(() => putRight(['relaod'], cwd), /no command relaod, did you mean reload\?/)
 })
 
-test('rollback is a command only where Node.js finds no program of that name', async (t) => {
-  t.strictSame(putRight(['rollback', '--pid', '1'], cwd), ['ctl', 'rollback', '--pid', '1'])
-  for (const files of [{ rollback: '' }, { 'rollback.js': '' }, { rollback: { 'index.js': '' } }]) {
-    t.strictSame(putRight(['rollback'], t.testdir(files)), ['rollback'])
-  }
-})
+for (const word of ['rollback', 'promote']) {
+  test(`${word} is a command only where Node.js finds no program of that name`, async (t) => {
+    t.strictSame(putRight([word, '--pid', '1'], cwd), ['ctl', word, '--pid', '1'])
+    for (const files of [{ [word]: '' }, { [`${word}.js`]: '' }, { [word]: { 'index.js': '' } }]) {
+      t.strictSame(putRight([word], t.testdir(files)), [word])
+    }
+  })
+}
 
 test('a command is meant also where a program has its name, and a program where a command has nearly its name', async (t) => {
   const program = 'process.exit()'
@@ -123,6 +125,6 @@ test('flags of Node.js are for the kids, and take the next word only if Node.js 
 test('shells complete the commands that people type every day', async (t) => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     const script = await printed(t, ['completion', shell])
-    t.match(script, /'status reload stop rollback ctl top list /, shell)
+    t.match(script, /'status reload stop rollback promote ctl top list /, shell)
   }
 })

@@ -5,6 +5,7 @@ import { isFrozen } from '../../core/pool/freeze.js'
 import { reasonOf } from '../../errors.js'
 import { type LogLevel, rowOf } from '../../options/registry.js'
 import type { Preforker } from '../../parent/server/preforker.js'
+import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { lend, stackOf } from './inspecting.js'
 import {
   type Answer,
@@ -28,8 +29,12 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
   // A service reads the options again, and tells the service manager.
   const steered = () => server.service ?? server
   const acts: Readonly<Record<string, Act>> = {
-    // Answers when the new kids have taken over.
-    '/reload': () => made(() => steered().reload()),
+    // ?force=yes or ?canary=10m. Answers when the new kids have taken over.
+    '/reload': ({ query }) => {
+      const mode = reloadModeOf(query)
+      return made(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
+    },
+    '/promote': () => made(() => server.promote()),
     '/rollback': async () => ({ body: { ok: true, ...(await made(() => steered().rollback())) } }),
     // ?graceful=no drops all connections. Answers when the server has stopped.
     '/stop': async ({ query }) => {
@@ -105,6 +110,17 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
     }
   }
   return Object.fromEntries(Object.entries(acts).map(([path, act]) => [path, logged(act)]))
+}
+
+function reloadModeOf(query: URLSearchParams): ReloadMode {
+  const force = oneOf(query, 'force', ['yes', 'no'], 'no') === 'yes'
+  const mode = { force, canary: query.get('canary') ?? undefined }
+  try {
+    validateReloadMode(mode)
+  } catch (error) {
+    throw new Refusal(400, reasonOf(error))
+  }
+  return mode
 }
 
 /** Closes as many connections as wait now. Those that come meanwhile may wait. */

@@ -45,7 +45,17 @@ export const numbers = {
   slowestStatus: 121,
   /** When the request began on whose connection an error arose that nobody caught; 0 if there was none. */
   guilty: 122,
+  /** How many responses had status 500, and 503. */
+  status500: 123,
+  status503: 124,
+  /** When the last request ended. */
+  lastEnded: 125,
+  /** A bit for each of the last responses, set if its status was 500. */
+  history: 126,
 } as const
+
+/** How many responses the history has. */
+export const historyLength = 32
 
 /**
  * Requests that are being answered stand behind the numbers: since when; how long they had waited before, or 0; the length of
@@ -148,7 +158,13 @@ export function readEntry(bytes: Buffer) {
     slowest: endedAt(endOfRunning, numbers.slowest, numbers.slowestStatus)[0],
     /** How many have failed: with a status from 500 on. */
     failures,
-    /** The last of them, the oldest first. */
+    status500: number(numbers.status500),
+    status503: number(numbers.status503),
+    /** How many of the last `historyLength` responses had status 500. */
+    recent500: (number(numbers.history) >>> 0).toString(2).replaceAll('0', '').length,
+    /** In milliseconds since 1970; 0 if no request has ended. */
+    lastEndedAt: number(numbers.lastEnded) && epoch + number(numbers.lastEnded),
+    /** The last requests that failed, the oldest first. */
     failed: lastFailed,
   }
 }

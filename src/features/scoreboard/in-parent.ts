@@ -15,6 +15,7 @@ import {
   readEventLoopRecord,
 } from '../../system/event-loop.js'
 import { type Entry, entryFileSize, entrySize, readEntry } from './entry.js'
+import { CanarySampler } from './parent/canary-sampler.js'
 import { occupationOf } from './parent/occupation.js'
 import { RequestBook } from './parent/request-records.js'
 import { answered, RequestSums } from './parent/request-sums.js'
@@ -34,7 +35,7 @@ export class Scoreboard implements Attached {
   readonly #gone = new RequestSums()
 
   constructor(server: Preforker) {
-    this.look = slowLogOf(server, (kid) => this.#read(kid))
+    this.look = slowLogOf(server, (kid) => this.read(kid))
   }
 
   forKid({ options, numbers }: WantedKid): KidPart | undefined {
@@ -47,7 +48,7 @@ export class Scoreboard implements Attached {
   }
 
   doing(kid: KidNumber): Occupation | undefined {
-    const entry = this.#read(kid)
+    const entry = this.read(kid)
     return entry && occupationOf(entry)
   }
 
@@ -80,7 +81,7 @@ export class Scoreboard implements Attached {
   }
 
   #sumUp(kid: KidNumber, sums: RequestSums): Entry | undefined {
-    const entry = this.#read(kid)
+    const entry = this.read(kid)
     if (entry === undefined) return undefined
     sums.add(entry)
     this.book.read(kid, entry, Date.now())
@@ -88,7 +89,7 @@ export class Scoreboard implements Attached {
   }
 
   /** What the entry of a kid says, also of one that has just died; undefined if it notes no requests. */
-  #read(kid: KidNumber): Entry | undefined {
+  read(kid: KidNumber): Entry | undefined {
     const fd = this.#files.get(kid)
     const isRead = fd !== undefined && readSync(fd, bytes, 0, entrySize, 0) === entrySize
     return isRead ? readEntry(bytes) : undefined
@@ -96,3 +97,4 @@ export class Scoreboard implements Attached {
 }
 
 attachToServers((server) => new Scoreboard(server))
+attachToServers((server) => new CanarySampler(server, (kid) => server.part(Scoreboard)?.read(kid)))

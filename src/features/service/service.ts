@@ -5,7 +5,8 @@ import { KidError, reasonOf, UsageError } from '../../errors.js'
 import { parseOptions } from '../../options/parse.js'
 import { type Options, type PreforkerOptions, unchangeable } from '../../options/registry.js'
 import { Preforker } from '../../parent/server/preforker.js'
-import type { RollbackResult } from '../../parent/server/reloads.js'
+import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
+import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
 import { titleOf } from '../../protocol/kid-settings.js'
 import { usableCores } from '../../system/processes/control-groups.js'
 import { forbidDump, yieldWhenWoken } from '../../system/processes/process.js'
@@ -82,6 +83,10 @@ export class Service {
     const { NOTIFY_SOCKET, WATCHDOG_USEC } = process.env
     this.#notify = Notify.fromEnvironment(process.env, process.pid, (text) => server.log.warn(text))
     this.#upgrade = new Upgrade(server, this.#notify, { NOTIFY_SOCKET, WATCHDOG_USEC, ...env })
+    // systemd would give up on a reload that takes minutes.
+    server.on('canary', ({ durationMs }) => {
+      if (durationMs > 0) this.#sayReady()
+    })
   }
 
   /**
@@ -127,11 +132,19 @@ export class Service {
 
   /**
    * Calls `configure` again and replaces all kids, as `Preforker.reload` does. Rejects if the options are wrong or the new
-   * kids do not come up. Then the old kids go on, and the log says why.
+   * kids do not come up or fail on real traffic. Then the old kids go on, and the log says why.
    */
-  reload(): Promise<void> {
+  reload(mode: ReloadMode = {}): Promise<void> {
     const { changes } = this.server.reloads
-    return this.#whileReloading(() => changes.ask('reload', (signal) => this.#reload(signal)))
+    return this.#whileReloading(async () => {
+      validateReloadMode(mode)
+      await changes.ask('reload', (signal) => this.#reload(signal, mode))
+    })
+  }
+
+  /** As `Preforker.promote`. */
+  promote(): Promise<void> {
+    return this.server.promote()
   }
 
   /** As `Preforker.rollback`. It does not call `configure`. */
@@ -201,7 +214,7 @@ export class Service {
     }
   }
 
-  async #reload(signal: AbortSignal): Promise<void> {
+  async #reload(signal: AbortSignal, mode: ReloadMode): Promise<void> {
     const { server } = this
     const before = server.options
     try {
@@ -209,11 +222,12 @@ export class Service {
       // Reading the options takes a moment. The server may have been parked or told to stop meanwhile.
       if (signal.aborted) return
       if (server.isEnding) throw new UsageError('the server stops')
-      await server.reloads.make(options, signal)
+      await server.reloads.make(options, signal, mode)
       this.#adopt(before, server.options)
     } catch (error) {
       // If kids did not come up, the server has already logged it. But it does not know errors of the configuration.
-      const isSaid = error instanceof KidError || server.isEnding
+      const isSaid =
+        error instanceof KidError || error instanceof CanaryAbortedError || server.isEnding
       if (!isSaid) server.reloads.refuse(reasonOf(error))
       throw error
     }

@@ -22,8 +22,8 @@ attachToServers((server) => {
   const changed = (path: string) => {
     // A kid has named it, and may have put anything there.
     server.log.info(`${escapeUnseen(path)} has changed`)
-    // If it fails, the log says why.
-    void server.service?.reload().catch(() => {})
+    // A developer wants to see the change at once, errors included. If it fails, the log says why.
+    void server.service?.reload({ force: true }).catch(() => {})
   }
 
   /** Watches the files that matter with the present options. Only a service reloads by itself. */

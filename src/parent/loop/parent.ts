@@ -1,6 +1,6 @@
 /** The parent: what it does beside its rounds, by the options of the server. One for each server. */
 
-import type { Event } from '../../core/events.js'
+import type { Check, Event } from '../../core/events.js'
 import { shedBurst } from '../../core/listeners/overload.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import type { Options } from '../../options/registry.js'
@@ -60,17 +60,17 @@ export class Parent extends Rounds {
   }
 
   /**
-   * Replaces all kids. `release` is in force if the reload succeeds. The effects `reloaded`, `reloadFailed` and `reloadStuck`
-   * report the result. Call this again only after one of them.
+   * Replaces all kids. `release` is in force if the reload succeeds. The effects `reloaded`, `reloadFailed`, `reloadStuck`,
+   * `canaryFailed` and `canaryAborted` report the result. Call this again only after one of them.
    */
-  reload(release: Release): void {
+  reload(release: Release, check?: Check): void {
     const settings = settingsOf(release.options, this.listeners)
     for (const generation of this.releases.prune(this.state)) {
       for (const each of this.#attached) each.forget?.(generation)
     }
     // Before the step that spawns kids. If the core refuses the reload, the release is not used.
     this.releases.add(this.state, release)
-    this.tell({ type: 'reload', settings })
+    this.tell({ type: 'reload', settings, check })
   }
 
   /** A generation has failed. Call this when the old one is current again. */

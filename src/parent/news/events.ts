@@ -39,6 +39,8 @@ export interface PreforkerEvents {
    * and at most `unanswered` that it may have accepted.
    */
   lost: [{ kid: number; lost: number; idle: number; unanswered: number; label: string }]
+  /** The first kid of a reload is being tried on real traffic. `durationMs` is 0 for the default check. */
+  canary: [{ generation: number; kid: number; durationMs: number }]
   /** The kids of a reload have taken over. `generation` is their generation. */
   reload: [{ generation: number }]
   /** A reload has failed, and the old kids go on. `reason` is a sentence. */

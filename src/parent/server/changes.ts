@@ -41,6 +41,11 @@ export class Changes {
     return all.some((asked) => (kind === 'reload' ? isReload(asked) : asked?.kind === kind))
   }
 
+  /** Whether a change waits for the present one. */
+  get hasWaiting(): boolean {
+    return this.#waiting.size > 0
+  }
+
   /**
    * Asks for a change. It begins now, or when the earlier ones have ended. If several of a kind wait, only the last one is
    * made, and all callers hear of its end.

@@ -20,12 +20,13 @@ import {
 import { refuseKidsPlaces } from './kids-places.js'
 import { type Doing, Life } from './life.js'
 import { reactionsOf } from './reactions.js'
+import type { ReloadMode } from './reload-mode.js'
 import { Reloads, type RollbackResult } from './reloads.js'
 import { readStatus, type ServerStatus } from './status.js'
 
 /** What a service does for its server. */
 export interface ServerService {
-  reload(): Promise<void>
+  reload(mode?: ReloadMode): Promise<void>
   rollback(): Promise<RollbackResult>
   stop(how: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
@@ -131,26 +132,35 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * graceful stop that is under way. Settles when `closed` does.
    */
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
-    return this.life.stop(graceful)
+    const closed = this.life.stop(graceful)
+    // The server may go on for stopDelay.
+    this.reloads.abortCanary('the server stops')
+    return closed
   }
 
   /**
    * Replaces all kids by new ones, under the same options or under `options`. Each time a new kid is up, an old one leaves.
-   * Settles when the last old kid was told to leave. Rejects with KidError if the new kids do not come up: then the old kids
-   * go on. Rejects with UsageError if an option is wrong, or if `name` or `listen` differ. If reloads are asked for while one
+   * Settles when the last old kid was told to leave. Rejects with KidError if the new kids do not come up, or fail on real
+   * traffic (see `mode`): then the old kids go on.
+   * Rejects with UsageError if an option is wrong, or if `name` or `listen` differ. If reloads are asked for while one
    * is under way, one more follows it.
    */
-  async reload(options?: PreforkerOptions): Promise<void> {
-    // Always a new object: what is read from files for these options must not replace what the old kids have.
-    const next =
-      options === undefined
-        ? Object.freeze({ ...this.options })
-        : parseOptions(options, usableCores())
-    return this.reloads.ask(next)
+  async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
+    const next = options === undefined ? undefined : parseOptions(options, usableCores())
+    return this.reloads.ask(next, mode)
   }
 
   /**
-   * Reloads the release of the previous generation, with the options of that generation. It changes
+   * Completes the reload whose canary is running, without waiting for its time. Settles as that
+   * reload does. Rejects with UsageError if there is no canary.
+   */
+  promote(): Promise<void> {
+    return this.reloads.promote()
+  }
+
+  /**
+   * Ends a canary. If there is none, it
+   * reloads the release of the previous generation, with the options of that generation. It changes
    * no symlink, so the next `reload` deploys what that points to. Rejects with UsageError if there
    * is no previous release, or if its directory is gone or is the same; otherwise as `reload`.
    */

@@ -149,10 +149,10 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   reloadFailed: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   reloadStuck: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   canaryBegan: {},
-  canaryUp: { log: canaryUpLine },
+  canaryUp: { event: 'canary', log: canaryUpLine },
   canaryPassed: { log: canaryPassedLine },
-  canaryFailed: {},
-  canaryAborted: {},
+  canaryFailed: { act: (news, { reloads }) => void reloads.onCanaryFailed(news) },
+  canaryAborted: { act: (news, { reloads }) => reloads.onCanaryAborted(news) },
   parked: { log: () => ['info', {}, 'parked: kids leave, connections wait for a reload'] },
   stopped: {
     act: (_, { life, reloads, shed, cut }) => {
@@ -209,8 +209,9 @@ export function reactionsOf(
       if (end.left?.lives !== undefined)
         life.survivors.set(`process ${pid} (kid ${kid})`, end.left.lives)
       const output = life.parent?.actions.processOf(kid)?.output
-      for (const each of deaths.note({ kid, pid, end, label, output }, wasUp))
-        announcer.write(endLine(each))
+      const dead = { kid, pid, end, label, output }
+      reloads.onKidEnded(dead)
+      for (const each of deaths.note(dead, wasUp)) announcer.write(endLine(each))
       announcer.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },
     output: (kid, line) =>

@@ -1,16 +1,24 @@
 /** Reloads of a server: checks the options, begins, and reports the result. One for each preforker. */
 
+import type { Check } from '../../core/events.js'
 import { keepsZero } from '../../core/pool/pool.js'
-import { KidError, UsageError } from '../../errors.js'
+import { KidError, reasonOf, UsageError } from '../../errors.js'
 import { type Options, unchangeable } from '../../options/registry.js'
 import { Outcome } from '../kids/outcome.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Parent } from '../loop/parent.js'
 import { checkRestorable, nextDirectory } from '../loop/releases.js'
+import type { NewsOf } from '../news/log-lines.js'
+import { describeFailure } from './canary-lines.js'
 import { Changes } from './changes.js'
+import type { DeadKid } from './early-deaths.js'
 import { refuseKidsPlaces } from './kids-places.js'
 import type { Life } from './life.js'
+import { checkOf, type ReloadMode, validateReloadMode } from './reload-mode.js'
+
+/** A reload has no result, because somebody has ended its canary. The log has said so. */
+export class CanaryAbortedError extends UsageError {}
 
 /** What a rollback has done. */
 export interface RollbackResult {
@@ -26,26 +34,61 @@ export class Reloads {
   readonly #life: Life
   /** Of the kids that are being replaced, or were last. */
   #result = new Outcome()
+  /** The signal of their turn. */
+  #signal = new AbortController().signal
+  /** The last kid that has died of the release under test. */
+  #deadCanary: DeadKid | undefined
 
   constructor(life: Life) {
     this.#life = life
   }
 
   /** As `Preforker.reload`. Throws UsageError at once if a reload cannot change an option. */
-  ask(options: Options): Promise<void> {
-    const parent = this.#check(options)
-    return this.changes.ask('reload', (signal) => this.#begin(parent, pinRelease(options), signal))
+  ask(options: Options | undefined, mode: ReloadMode = {}): Promise<void> {
+    validateReloadMode(mode)
+    const parent = options === undefined ? this.#runningParent() : this.#check(options)
+    return this.changes.ask('reload', async (signal) => {
+      // Read only now, because a reload before this one may have changed them. Always a new
+      // object: what is read from files for these options must not replace what old kids have.
+      if (options === undefined) await this.make(Object.freeze({ ...parent.options }), signal, mode)
+      else
+        await this.#begin(parent, pinRelease(options), signal, checkOf(options, mode, parent.state))
+    })
   }
 
   /** Reloads now, in the turn that `signal` belongs to: for options that are read only then. Settles and throws as `ask`. */
-  make(options: Options, signal: AbortSignal): Promise<void> {
-    return this.#begin(this.#check(options), pinRelease(options), signal)
+  make(options: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
+    const parent = this.#check(options)
+    return this.#begin(parent, pinRelease(options), signal, checkOf(options, mode, parent.state))
+  }
+
+  /** As `Preforker.promote`. */
+  async promote(): Promise<void> {
+    const { parent } = this.#life
+    if (parent?.state.generations.canary === undefined) {
+      throw new UsageError('nothing to promote: no canary is running')
+    }
+    const result = this.#result
+    parent.tell({ type: 'promote' })
+    await result.promise
+  }
+
+  /** Drains a canary that runs beside the old kids. Returns false if there is none. */
+  abortCanary(why: string): boolean {
+    const { parent } = this.#life
+    if (!parent?.state.generations.canary?.isBeside) return false
+    parent.tell({ type: 'abortCanary', why })
+    return true
   }
 
   /** As `Preforker.rollback`. */
   async rollback(): Promise<RollbackResult> {
     const parent = this.#runningParent()
     const { releases, state } = parent
+    if (this.abortCanary('a rollback was requested')) {
+      parent.rejectRelease(state.generations.last)
+      return describeRollback(releases.of(state.generations.current), 'ended the canary, and kept')
+    }
     // Chosen now: if a reload under way fails meanwhile, nobody wants to go back two releases.
     const release = releases.rollbackTarget(state.generations.current)
     await this.changes.ask('rollback', async (signal) => {
@@ -86,7 +129,67 @@ export class Reloads {
     const now = whoServes(parent)
     parent?.rejectRelease(parent.state.generations.last)
     await parent?.actions.lastWords
-    const error = this.#life.deaths.whyNoReload(kid, now, options)
+    this.#fail(result, this.#life.deaths.whyNoReload(kid, now, options))
+  }
+
+  /** A kid has ended. Call this while it still has its record. */
+  onKidEnded(dead: DeadKid): void {
+    const { kids, generations } = this.#life.parent?.state ?? {}
+    const kid = kids?.get(dead.kid)
+    if (kid?.generation === generations?.canary?.generation && kid?.isDismissed === false) {
+      this.#deadCanary = dead
+    }
+  }
+
+  /** The new release has failed on real traffic. Reports the evidence, and goes back if it must. */
+  async onCanaryFailed(news: NewsOf<'canaryFailed'>): Promise<void> {
+    const parent = this.#life.parent as Parent
+    const result = this.#result
+    const signal = this.#signal
+    const dead = this.#deadCanary
+    const living = [...parent.state.kids.values()].find(
+      ({ generation, slots }) => generation === news.generation && slots > 0,
+    )
+    const livingOutput = living && parent.actions.processOf(living.number)?.output
+    const output = news.failure === 'crashes' ? dead?.output : (livingOutput ?? dead?.output)
+    // Unless the canary ran beside the old kids, the new options stay in force for now.
+    this.#life.hasReloaded(!news.isBeside)
+    parent.rejectRelease(news.generation)
+    await parent.actions.lastWords
+    const evidence = describeFailure(news, dead, output?.lastError?.message)
+    const now = news.isBeside ? whoServes(parent) : await this.#undoSwitch(parent, signal)
+    this.#fail(result, new KidError(`reload failed: ${evidence}; ${now}`))
+  }
+
+  /** Goes back from a release that has failed after its old kids left. Says what serves now. */
+  async #undoSwitch(parent: Parent, signal: AbortSignal): Promise<string> {
+    const { current, reload } = parent.state.generations
+    if (parent.options.reloadStep === 0) {
+      const beside = reload === undefined ? '' : ' beside the remaining old kids'
+      return `generation ${current} keeps serving${beside}: with reloadStep 0 there is no automatic rollback`
+    }
+    try {
+      const { directory } = parent.releases.of(current)
+      const release = parent.releases.rollbackTarget(current)
+      await this.restore(release, signal)
+      parent.rejectDirectory(directory)
+      return describeRollback(release).message
+    } catch (error) {
+      return `${reasonOf(error)}, so generation ${parent.state.generations.current} keeps serving`
+    }
+  }
+
+  /** Somebody has ended the canary before its verdict. */
+  onCanaryAborted({ generation, why }: NewsOf<'canaryAborted'>): void {
+    const { parent, announcer, doing } = this.#life
+    const reason = `the canary of generation ${generation} has ended, because ${why}`
+    this.#life.hasReloaded(parent?.state.generations.current === generation)
+    announcer.logger.info({ generation }, reason)
+    if (doing === 'running') announcer.emit('reloadFailed', { reason })
+    this.#result.settle(new CanaryAbortedError(reason))
+  }
+
+  #fail(result: Outcome, error: KidError): void {
     this.#life.announcer.logger.error(error.message)
     this.#life.announcer.emit('reloadFailed', { reason: error.message })
     result.settle(error)
@@ -127,7 +230,12 @@ export class Reloads {
     return parent
   }
 
-  async #begin(parent: Parent, release: Release, signal: AbortSignal): Promise<void> {
+  async #begin(
+    parent: Parent,
+    release: Release,
+    signal: AbortSignal,
+    check?: Check,
+  ): Promise<void> {
     const preparing = this.#life.prepare('reload', release.options)
     if (preparing.length > 0) {
       await Promise.all(preparing)
@@ -142,20 +250,24 @@ export class Reloads {
     // The reload may be over as soon as it has begun.
     const result = new Outcome()
     this.#result = result
-    parent.reload(release)
+    this.#signal = signal
+    this.#deadCanary = undefined
+    parent.reload(release, check)
+    // A change that was requested while the options were read must not wait for a canary.
+    if (this.changes.hasWaiting) parent.tell({ type: 'hurry' })
     this.changes.inForce()
     return result.promise
   }
 }
 
-function describeRollback(release: Release): RollbackResult {
+function describeRollback(release: Release, did = 'rolled back to'): RollbackResult {
   const { directory, link } = release
   const next = nextDirectory(release)
   const warning =
     next === undefined
       ? ''
       : `; ${link} was not changed and still points to ${next}, which the next reload or restart deploys`
-  return { release: directory, message: `rolled back to ${directory}${warning}` }
+  return { release: directory, message: `${did} ${directory}${warning}` }
 }
 
 /** Who serves after a reload that has failed. */

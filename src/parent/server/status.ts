@@ -13,6 +13,7 @@ import type { Listener } from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
 import type { ReleaseStatus } from '../loop/releases.js'
 import type { KidRecord } from '../news/log-lines.js'
+import { type CanaryStatus, canaryStatusOf } from './canary-status.js'
 
 /** A kid's state, as users see it: a kid that is `booked` is `busy` too. */
 export type ShownState = Exclude<KidState, 'booked' | 'gone'>
@@ -86,6 +87,8 @@ export interface ServerStatus {
   readonly phase: Phase | 'new'
   /** The release that serves, and the one before it. Undefined before `start`. */
   readonly release?: ReleaseStatus
+  /** The new release that a reload is trying on real traffic, if there is one. */
+  readonly canary?: CanaryStatus | undefined
   /** Every kid that is alive. */
   readonly kids: readonly KidStatus[]
   /** How many kids are in each state. */
@@ -131,6 +134,7 @@ export function readStatus(
   return {
     phase: state.phase,
     release: parent.releases.status(state),
+    canary: canaryStatusOf(state, epoch),
     kids,
     states: shownStates(state.kids.values()),
     zygotes: [],

@@ -30,6 +30,9 @@ export interface Job {
   readonly json: boolean
   /** For how long a command looks, as it was written. */
   readonly seconds?: string
+  /** The flags of `reload`. */
+  readonly force?: boolean | undefined
+  readonly canary?: string | undefined
   /** Ends a command that goes on for ever. */
   readonly signal?: AbortSignal
   write(text: string): void
@@ -102,7 +105,13 @@ const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
       write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
     return control.events(`?after=0${kinds}`, hear, signal)
   },
-  reload: does('/reload', 'reloaded', true),
+  reload: does(
+    ({ force, canary }) =>
+      `/reload${force ? '?force=yes' : canary ? `?canary=${encodeURIComponent(canary)}` : ''}`,
+    'reloaded',
+    true,
+  ),
+  promote: does('/promote', 'promoted', true),
   rollback: does<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
   stop: does((job) => `/stop${onlyWord(job, 'now') ? '?graceful=no' : ''}`, 'stopped', true),
   upgrade: does('/upgrade', 'the new parent is up', true),

@@ -44,6 +44,8 @@ function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
     choosing(create('ctl', 'See and steer a running server.', '[COMMAND] [options]'))
       .option(...json)
       .option('--seconds <N>', 'For how long profile (default: 5) and record (default: 60) look.')
+      .option('--force', 'Reload without checking the new release on real traffic.')
+      .option('--canary <TIME>', 'Reload one kid, and the others if it does well for this long.')
       .addHelpText(
         'after',
         `

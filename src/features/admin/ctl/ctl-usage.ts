@@ -14,6 +14,9 @@ export interface Steering {
   readonly json?: boolean
   /** For how long `ctl profile` and `ctl record` look. */
   readonly seconds?: string
+  /** How `ctl reload` proves the new release. */
+  readonly force?: boolean
+  readonly canary?: string
   /** The command of `ctl` with its arguments; none for the prompt. */
   readonly args: readonly string[]
 }
@@ -36,7 +39,8 @@ export const usages = {
   open: ['', 'The address of the status page, which is opened if there is a browser.'],
   events: ['[KIND ...]', 'What has happened lately, and what happens: until Control-C.'],
   reload: ['', 'Read the configuration again and replace all kids; waits until they are up.'],
-  rollback: ['', 'Reload the previous release with its settings; the symlink stays as it is.'],
+  promote: ['', 'Complete the reload whose canary is running.'],
+  rollback: ['', 'End a canary, or reload the previous release; the symlink stays as it is.'],
   stop: ['[now]', 'Stop, and wait for the end; now: drop all connections.'],
   upgrade: ['', 'Start a new parent from the files on disk; waits until it is up.'],
   resize: ['+1|-1', 'One kid more or less.'],

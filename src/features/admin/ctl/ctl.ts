@@ -1,7 +1,8 @@
 /** `preforkd ctl` and `preforkd list`: ask a running server once. */
 
 import { createInterface } from 'node:readline/promises'
-import { PreforkdError, reasonOf } from '../../../errors.js'
+import { PreforkdError, reasonOf, refuseIf } from '../../../errors.js'
+import { validateReloadMode } from '../../../parent/server/reload-mode.js'
 import { type Control, ctlCodes, NoServerError } from './ctl-client.js'
 import { checkCommand, type Job, runNamed } from './ctl-commands.js'
 import { chooseServer, type Found, findServers, serversOfFile } from './ctl-find.js'
@@ -9,28 +10,43 @@ import { serversText } from './ctl-reports.js'
 import type { Steering } from './ctl-usage.js'
 import { commandList, usages } from './ctl-usage.js'
 
+/** These commands mean all servers of a configuration file, unless one is named. */
+const forAllServers = ['reload', 'promote', 'rollback', 'stop']
+
 const write = (text: string) => void process.stdout.write(text)
 
 /** Runs one command, or the prompt. Resolves to the exit code. @throws UsageError, NoServerError, RefusedError */
-export async function runCtl({ args, json = false, seconds, ...which }: Steering): Promise<number> {
+export async function runCtl(steering: Steering): Promise<number> {
+  const { args, json = false, seconds, force, canary, ...which } = steering
   // The reader has closed the pipe, as `head` does.
   process.stdout.once('error', () => process.exit(ctlCodes.done))
   const [name, ...rest] = args
   // A wrong command is the first thing to hear of, whether a server runs or not.
   if (name !== undefined) checkCommand(name, rest)
+  const hasMode = force !== undefined || canary !== undefined
+  refuseIf(hasMode && name !== 'reload', `--${force ? 'force' : 'canary'} is only for reload`)
+  validateReloadMode({ force, canary })
   const isOne = [which.pid, which.name, which.control].some((given) => given !== undefined)
-  if (!isOne && (name === 'reload' || name === 'rollback' || name === 'stop')) {
+  if (!isOne && name !== undefined && forAllServers.includes(name)) {
     const all = await serversOfFile()
-    if (all.length > 0) return runAll(all, name, { args: rest, json })
+    if (all.length > 0) return runAll(all, name, { args: rest, json, force, canary })
   }
   const control = await chooseServer(which)
   if (name === undefined) return prompt(control, json)
-  await runNamed(name, { control, args: rest, json, write, ...(seconds && { seconds }) })
+  await runNamed(name, {
+    control,
+    args: rest,
+    json,
+    force,
+    canary,
+    write,
+    ...(seconds && { seconds }),
+  })
   return ctlCodes.done
 }
 
 /** Has all servers of a configuration file do the same. Resolves to the exit code of the first that could not. */
-async function runAll(all: readonly Found[], command: string, job: Pick<Job, 'args' | 'json'>) {
+async function runAll(all: readonly Found[], command: string, job: Omit<Job, 'control' | 'write'>) {
   const codes = all.map(async ({ control, report: { name } }) => {
     const say = (text: string) => write(job.json ? text : `${name}: ${text}`)
     try {

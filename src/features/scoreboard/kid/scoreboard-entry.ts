@@ -133,6 +133,10 @@ export class Entry implements Reader<number> {
     all[answers] = (all[answers] as number) + 1
     all[durations] = (all[durations] as number) + 1
     all[numbers.sum] = (all[numbers.sum] as number) + duration
+    all[numbers.lastEnded] = ended
+    all[numbers.history] = (((all[numbers.history] as number) << 1) | Number(status === 500)) >>> 0
+    if (status === 500) all[numbers.status500] = (all[numbers.status500] as number) + 1
+    else if (status === 503) all[numbers.status503] = (all[numbers.status503] as number) + 1
   }
 }
 

@@ -1,0 +1,172 @@
+/** Counts the responses of the old and the new release while a canary runs, for the core's verdict. */
+
+import type { Canary } from '../../../core/canary/canary-record.js'
+import type { Responses } from '../../../core/canary/verdict.js'
+import type { ToldEffect } from '../../../core/events.js'
+import type { KidNumber } from '../../../core/numbers.js'
+import { escapeUnseen } from '../../../parent/kids/kid-output.js'
+import type { Attached } from '../../../parent/loop/attached.js'
+import type { Parent } from '../../../parent/loop/parent.js'
+import type { Preforker } from '../../../parent/server/preforker.js'
+import { type Entry, historyLength } from '../entry.js'
+import { answered, RequestSums } from './request-sums.js'
+
+/** At 200 requests a second, a broken release gets 5 more at most until the next sample. */
+const checkIntervalMs = 25
+const canaryIntervalMs = 100
+/** A kid that has been idle for longer says nothing about how its release does now. */
+const maxHistoryAgeMs = 10_000
+
+/** The responses of one release since the canary began. */
+export class ReleaseSums extends RequestSums {
+  #status500 = 0
+  #status503 = 0
+
+  /** Adds what a kid has answered between two readings of its entry. */
+  addChange(entry: Entry, before: Entry | undefined): void {
+    // A kid may write anything, but the sums must only grow.
+    const growth = (now: number, then = 0) => Math.max(0, now - then)
+    this.add({
+      answers: entry.answers.map((count, at) => growth(count, before?.answers[at])),
+      durations: entry.durations.map((count, at) => growth(count, before?.durations[at])),
+      sum: growth(entry.sum, before?.sum),
+    })
+    this.#status500 += growth(entry.status500, before?.status500)
+    this.#status503 += growth(entry.status503, before?.status503)
+  }
+
+  /** Adds the last responses that a kid gave before the canary began. */
+  addHistory(entry: Entry): void {
+    const count = Math.min(historyLength, answered(entry))
+    const failed = Math.min(count, entry.recent500)
+    // The history knows only whether a status was 500.
+    this.add({ answers: [0, count - failed, 0, 0, failed], durations: [], sum: 0 })
+    this.#status500 += failed
+  }
+
+  get responses(): Responses {
+    const requests = Math.floor(answered(this))
+    const errors = Math.floor(Math.max(0, (this.answers[4] ?? 0) - this.#status503))
+    // The kid may have been between two of its counters when its entry was read.
+    return { requests, errors, status500: Math.min(errors, Math.floor(this.#status500)) }
+  }
+}
+
+export class CanarySampler implements Attached {
+  /** Undefined unless a canary runs. */
+  sums: { readonly fresh: ReleaseSums; readonly old: ReleaseSums } | undefined
+  readonly #server: Preforker
+  readonly #read: (kid: KidNumber) => Entry | undefined
+  /** The last reading of each kid. */
+  readonly #entries = new Map<KidNumber, Entry>()
+  #isCounting = false
+  #failingPath = ''
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(server: Preforker, read: (kid: KidNumber) => Entry | undefined) {
+    this.#server = server
+    this.#read = read
+  }
+
+  /** Whether a reload gets a check depends on the traffic before it. */
+  prepare(what: 'reload' | 'upgrade'): undefined {
+    const { parent } = this.#server
+    if (what === 'reload' && parent !== undefined) reportTraffic(parent, this.#readAll(parent))
+  }
+
+  hear(news: ToldEffect): void {
+    if (news.type === 'canaryBegan') this.#begin()
+    else if (news.type === 'up') this.#sample()
+    else if (news.type === 'gone') this.#entries.delete(news.kid)
+  }
+
+  /** The entry of the dead kid is still there. */
+  ended(): void {
+    this.#sample()
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+    this.sums = undefined
+    this.#entries.clear()
+  }
+
+  #begin(): void {
+    this.close()
+    const { parent } = this.#server
+    const canary = parent?.state.generations.canary
+    if (parent === undefined || canary === undefined) return
+    this.sums = { fresh: new ReleaseSums(), old: new ReleaseSums() }
+    this.#isCounting = false
+    this.#failingPath = ''
+    for (const [kid, entry] of this.#readAll(parent)) {
+      this.#entries.set(kid, entry)
+      // If old kids leave first, they may answer nothing more to compare with.
+      const isRecent =
+        performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
+      if (!canary.isBeside && isRecent) this.sums.old.addHistory(entry)
+    }
+    const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
+    this.#timer = setInterval(() => this.#sample(), intervalMs).unref()
+  }
+
+  #sample(): void {
+    const { parent } = this.#server
+    const { sums } = this
+    if (sums === undefined) return
+    const canary = parent?.state.generations.canary
+    if (parent === undefined || canary === undefined) {
+      this.close()
+      return
+    }
+    const entries = this.#readAll(parent, canary)
+    let busiest = { kid: undefined as KidNumber | undefined, count: 0 }
+    for (const [kid, entry] of entries) {
+      const before = this.#entries.get(kid)
+      this.#entries.set(kid, entry)
+      const isFresh = parent.state.kids.get(kid)?.generation === canary.generation
+      const count = answered(entry) - (before === undefined ? 0 : answered(before))
+      sums[isFresh ? 'fresh' : 'old'].addChange(entry, before)
+      if (isFresh) this.#noteFresh(entry)
+      else if (count > busiest.count) busiest = { kid, count }
+    }
+    reportTraffic(parent, entries)
+    if (!this.#isCounting) return
+    parent.tell({
+      type: 'responses',
+      generation: canary.generation,
+      fresh: sums.fresh.responses,
+      old: sums.old.responses,
+      failingPath: this.#failingPath,
+      busiestOld: busiest.kid,
+    })
+  }
+
+  #noteFresh({ failed }: Entry): void {
+    this.#isCounting = true
+    const last = failed.filter(({ status }) => status !== 503).at(-1)
+    if (last !== undefined) this.#failingPath = escapeUnseen(last.text)
+  }
+
+  /** Leaves out kids that still warm up, and those of an earlier canary that are draining. */
+  #readAll({ state }: Parent, canary?: Canary): Map<KidNumber, Entry> {
+    const entries = new Map<KidNumber, Entry>()
+    for (const { number, slots, isCanary, generation } of state.kids.values()) {
+      if (slots === 0 || (isCanary && generation !== canary?.generation)) continue
+      const entry = this.#read(number)
+      if (entry !== undefined) entries.set(number, entry)
+    }
+    return entries
+  }
+}
+
+function reportTraffic(parent: Parent, entries: ReadonlyMap<KidNumber, Entry>): void {
+  let lastEndedAt = 0
+  let responses = 0
+  for (const entry of entries.values()) {
+    lastEndedAt = Math.max(lastEndedAt, entry.lastEndedAt)
+    responses += answered(entry)
+  }
+  const lastAt = Math.min(performance.now(), lastEndedAt - performance.timeOrigin)
+  if (responses > 0) parent.tell({ type: 'traffic', lastAt, responses })
+}

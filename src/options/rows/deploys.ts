@@ -1,0 +1,49 @@
+/** Options on how a reload proves its release. */
+
+import { choice, durationOrOff } from '../kinds.js'
+import { hasClients, type ListenAddress } from '../listen-address.js'
+import type { Rows, Rule } from '../row.js'
+
+export const deployRows = {
+  reloadCheck: {
+    kind: choice(['on', 'off']),
+    default: 'off',
+    meaning:
+      'A reload first tries one new kid on real traffic, for 3 s at most. It fails if that kid crashes, hangs or mostly answers 500.',
+    readers: ['parent'],
+  },
+  canary: {
+    kind: durationOrOff,
+    default: 'off',
+    meaning:
+      'A reload keeps the new release on one kid for this long, and fails if its error rate is clearly higher.',
+    readers: ['parent'],
+  },
+} satisfies Rows
+
+/** What decides whether a server can run a canary. */
+interface Setup {
+  readonly reloadStep?: unknown
+  readonly listen?: readonly ListenAddress[]
+  readonly acceptsItself: boolean
+}
+
+/** Why two releases cannot be compared side by side; undefined if they can. */
+export function whyNoCanary({ reloadStep, listen = [], acceptsItself }: Setup): string | undefined {
+  if (reloadStep === 0) return 'with reloadStep 0, no new kid may run beside an old one'
+  if (reloadStep === 'all') return 'with reloadStep "all", two releases never serve together'
+  if (!hasClients({ listen })) return 'with listen "off", there is no traffic to compare'
+  if (acceptsItself) return 'with server, the parent does not choose who gets a connection'
+  return undefined
+}
+
+export const canaryRule: Rule = {
+  options: ['canary'],
+  rule: 'not with `reloadStep` 0 or "all", `listen` "off" or `server`: two releases must share the traffic',
+  broken({ canary, reloadStep, listen = [], server }) {
+    if (canary === undefined) return undefined
+    const acceptsItself = server !== undefined
+    const why = whyNoCanary({ reloadStep, listen: listen as ListenAddress[], acceptsItself })
+    return why && `canary is not possible: ${why}`
+  },
+}
