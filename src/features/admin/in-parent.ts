@@ -111,6 +111,13 @@ attachToServers((server) => {
         collected.look()
       }, sampleEvery).unref()
     },
+    ended(kid, end) {
+      const { state, actions } = server.parent ?? {}
+      const { slots = 0, stage } = state?.kids.get(kid) ?? {}
+      // A kid that is told to leave while it starts exits with 0, too.
+      const mayExit = slots > 0 || stage === 'leaving'
+      collected.crashes.note(kid, end, mayExit, actions?.processOf(kid)?.output)
+    },
     handOver() {
       for (const { door } of left) door.handOver()
     },

@@ -28,6 +28,8 @@ const usualPatience = 10_000
 /** The control socket of one server. */
 export class Control {
   readonly path: string
+  /** If set, nothing is changed at this server: every POST throws it instead. */
+  refusal: PreforkdError | undefined
   readonly #patience: number
 
   /** `patience` in milliseconds is how long the server may take to answer a question. */
@@ -92,6 +94,7 @@ export class Control {
 
   /** Asks, and settles when the answer begins. */
   async #open(method: string, path: string, signal?: AbortSignal): Promise<IncomingMessage> {
+    if (method === 'POST' && this.refusal !== undefined) throw this.refusal
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request({
         socketPath: this.path,

@@ -2,10 +2,12 @@
 
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { workingDirectory } from '../../../directory.js'
 import { type PreforkdError, UsageError } from '../../../errors.js'
 import { titleOf } from '../../../protocol/kid-settings.js'
 import { readOrEmpty } from '../../../system/processes/proc.js'
 import { controlDirectory, controlSocket, pidsIn } from '../places.js'
+import { findProject, isOtherProject } from '../project.js'
 import type { ServerReport } from '../report/report.js'
 import { Control, NoServerError, RefusedError, SlowServerError } from './ctl-client.js'
 import type { Steering } from './ctl-usage.js'
@@ -95,7 +97,24 @@ export async function serversOfFile(): Promise<readonly Found[]> {
   const serving = found.filter(({ report }) => report.phase !== 'leaving')
   const [starter, other] = new Set(serving.map(({ report }) => starterOf(report.pid)))
   const isAll = serving.length > 1 && silent.length === 0 && other === undefined
-  return isAll && starter !== undefined ? serving : []
+  return isAll && starter !== undefined ? serving.map(protectIfForeign) : []
+}
+
+/**
+ * For a server that the user has not named. If it belongs to another project than the working
+ * directory does, commands may still look at it, but not change it.
+ */
+function protectIfForeign(found: Found): Found {
+  const directory = workingDirectory()
+  const own = directory === undefined ? undefined : findProject(directory)
+  const { pid, name, projects = [] } = found.report
+  if (own !== undefined && isOtherProject(own, projects)) {
+    const server = name === '' ? `the server with pid ${pid}` : `the server ${name}`
+    found.control.refusal = new NoServerError(
+      `no server of ${own.path} was found: ${server} belongs to ${projects.at(-1)?.path}; if you mean that one, add --pid ${pid}`,
+    )
+  }
+  return found
 }
 
 /** The process of several servers that has started this one; undefined if there is none. */
@@ -131,7 +150,8 @@ export async function chooseServer(which: Which, patience?: number): Promise<Con
     throw new UsageError(`several servers run; say which with --pid or --name: ${names.join(', ')}`)
   }
   if (mute !== undefined) throw mute.why
-  if (one !== undefined) return one.control
+  const isNamed = pid !== undefined || name !== undefined
+  if (one !== undefined) return (isNamed ? one : protectIfForeign(one)).control
   const whose = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
   throw new NoServerError(
     `no server${whose.join(' and')} was found: give its socket with --control, if it has another than the usual one`,

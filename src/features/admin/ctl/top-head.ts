@@ -100,7 +100,10 @@ function kidParts({ kids, maxKids, states }: ServerReport): Part[] {
 }
 
 /** What went wrong has a colour if it did so in the last 10 minutes. */
-function harmParts({ counters, rss, load }: ServerReport, samples: readonly Sample[]): Part[] {
+function harmParts(
+  { counters, crashes, rss, load }: ServerReport,
+  samples: readonly Sample[],
+): Part[] {
   const grew = (name: 'lost' | 'shed') => (samples.at(-1)?.[name] ?? 0) > (samples[0]?.[name] ?? 0)
   const killed = Object.values(counters.kills).reduce((a, b) => a + b, 0)
   return [
@@ -108,6 +111,7 @@ function harmParts({ counters, rss, load }: ServerReport, samples: readonly Samp
     { text: `${counters.shed} shed`, style: grew('shed') ? 'late' : undefined },
     `${counters.cut} cut`,
     counted(killed, 'kill'),
+    ...(crashes?.count ? [`${crashes.count} crashed`] : []),
     `parent ${size(rss)}, ${percent(load)}`,
   ]
 }

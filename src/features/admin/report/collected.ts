@@ -8,8 +8,11 @@ import { Overloads } from '../../overload-log/in-parent.js'
 import type { Spell } from '../../overload-log/spell.js'
 import { Scoreboard } from '../../scoreboard/in-parent.js'
 import type { ClientCounts } from '../door.js'
+import { type Project, projectsOf } from '../project.js'
 import { ClientShare } from './client-share.js'
+import { Crashes } from './crashes.js'
 import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
+import { isFailing } from './failing.js'
 import { Feed } from './feed.js'
 import { History } from './history.js'
 import { Processes } from './processes.js'
@@ -26,14 +29,32 @@ export class Collected {
   eventLoops = new Map<number, EventLoopHistory>()
   /** For the balancer that asks the agent. */
   readonly share = new ClientShare()
+  readonly crashes = new Crashes()
   readonly history: History
   readonly feed: Feed
   #overload: Spell | undefined
+  #projects: readonly Project[] | undefined
 
   constructor(server: Preforker) {
     this.server = server
     this.history = new History(server)
     this.feed = new Feed(server, this.clients)
+    // Found early, because a deploy may delete the directories later.
+    const findProjects = () => {
+      this.#projects = projectsOf(server)
+    }
+    server.on('ready', findProjects).on('reload', findProjects)
+  }
+
+  get projects(): readonly Project[] {
+    return this.#projects ?? projectsOf(this.server)
+  }
+
+  /** Whether the server runs, but no kid is up and none can start. */
+  get isFailing(): boolean {
+    const { parent, doing } = this.server
+    if (parent === undefined || doing !== 'running') return false
+    return isFailing(parent.state, waitingAt(parent), performance.now())
   }
 
   /** Takes a sample. */
@@ -96,6 +117,7 @@ export class Collected {
     if (state === undefined || doing === 'starting') return 'is starting'
     if (state.phase === 'parked') return 'is parked'
     if (doing !== 'running') return 'is stopping'
+    if (this.isFailing) return 'has no kid, and none can start'
     const { unreadyAfter } = this.server.options
     const { began } = state.overload
     const lasts = began === undefined ? 0 : performance.now() - began

@@ -7,7 +7,7 @@ import type { RequestsReport } from './requests.js'
 /** What is wrong. */
 export interface Finding {
   readonly kind: 'bad' | 'warn'
-  readonly about: 'processors' | 'memory' | 'requests'
+  readonly about: 'kids' | 'processors' | 'memory' | 'requests'
   /** In a few words, to stand first; empty if it explains too little. */
   readonly title: string
   readonly text: string
@@ -16,6 +16,7 @@ export interface Finding {
 /** What is looked at. Strangers are not told of paths. */
 export interface Facts {
   readonly now: number
+  readonly failing?: boolean | undefined
   readonly machine: MachineReport | undefined
   readonly requests: (RequestsReport & Partial<RequestRecords>) | undefined
 }
@@ -31,9 +32,17 @@ const most = 0.7
 /** Failures of the last so many milliseconds are those of now. */
 const lately = 10_000
 
+const noKidCanStart: Finding = {
+  kind: 'bad',
+  about: 'kids',
+  title: 'No kid can start',
+  text: 'No kid is up, and new ones fail to start. Nobody is served.',
+}
+
 /** The worst first. */
-export function findingsOf({ now, machine, requests }: Facts): Finding[] {
+export function findingsOf({ now, machine, requests, failing }: Facts): Finding[] {
   const found = [
+    failing ? noKidCanStart : undefined,
     ...(machine === undefined ? [] : [coresOf(machine), memoryOf(machine)]),
     ...(requests === undefined ? [] : [failuresOf(requests, now)]),
   ].filter((finding) => finding !== undefined)

@@ -9,7 +9,9 @@ import { type KidStatus, orDoing } from '../../../parent/server/status.js'
 import { ownBytes } from '../../memory/kid-memory.js'
 import { ServerMessages } from '../../messages/parent/messages.js'
 import { Overloads } from '../../overload-log/in-parent.js'
+import type { Project } from '../project.js'
 import type { Collected } from './collected.js'
+import type { CrashReport } from './crashes.js'
 import { findingsOf } from './findings.js'
 import { machineOf } from './machine.js'
 
@@ -29,6 +31,15 @@ export type KidReport = ReturnType<typeof kidOf>
 export type KidInFull = Awaited<ReturnType<typeof kidInFull>>
 /** An option in force. */
 export type OptionReport = ReturnType<typeof optionsOf>[number]
+
+/** What servers of older releases do not report. */
+interface RecentFields {
+  /** Where its configuration and code are. */
+  readonly projects?: readonly Project[]
+  /** No kid is up, and none can start. `phase` is still `running`. */
+  readonly failing?: boolean
+  readonly crashes?: CrashReport
+}
 
 export class Reports {
   readonly #collected: Collected
@@ -75,6 +86,12 @@ function reportOf(collected: Collected) {
   const state = server.parent?.state
   const machine = samples.last && machineOf(samples)
   const requests = collected.requests.inFull()
+  const failing = collected.isFailing
+  const recent: RecentFields = {
+    projects: collected.projects,
+    failing,
+    crashes: collected.crashes.report,
+  }
   return {
     /** The option `name`; empty if it was not given. */
     name: server.options.name ?? '',
@@ -85,6 +102,7 @@ function reportOf(collected: Collected) {
     node: process.version,
     /** Where the server listens. */
     url: server.url,
+    ...recent,
     now,
     ...history,
     /** The generation that serves. */
@@ -103,7 +121,7 @@ function reportOf(collected: Collected) {
     requests,
     /** Undefined until it was looked at. Servers of older releases tell neither this nor what explains trouble. */
     machine,
-    findings: findingsOf({ now, requests, machine }),
+    findings: findingsOf({ now, requests, machine, failing }),
     /** Since when connections wait in vain; 0 if none do. */
     overloadedSince: timeOf(state?.overload.began),
     /** Since when there is an overload that the log has told of: it lasts, or comes back. 0 if there is none. */

@@ -1,0 +1,137 @@
+/** Which project a server or a command belongs to, so that a command in one never changes another. */
+
+import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { workingDirectory } from '../../directory.js'
+import type { Preforker } from '../../parent/server/preforker.js'
+
+/** The root directory of a project. Servers report these, so the fields pass between releases. */
+export interface Project {
+  /** As the user has named it, perhaps through a symlink to a release. */
+  readonly path: string
+  /** Without symlinks. */
+  readonly realPath: string
+  /** The `name` in its package.json; empty if there is none. */
+  readonly packageName: string
+  readonly hasConfiguration: boolean
+}
+
+const configurationFiles = ['mjs', 'js', 'json', 'cjs', 'mts', 'ts'].map(
+  (extension) => `preforkd.config.${extension}`,
+)
+
+/** The nearest directory at or above this one with a configuration file or a package.json. */
+export function findProject(directory: string): Project | undefined {
+  for (let path = directory; ; path = dirname(path)) {
+    const hasPackage = !isShared(path) && existsSync(join(path, 'package.json'))
+    if (hasPackage || hasConfiguration(path)) return projectAt(path)
+    if (path === dirname(path)) return undefined
+  }
+}
+
+/** The projects of a server's working directory, configuration and code. Empty if unknown. */
+export function projectsOf({ options, service }: Preforker): Project[] {
+  const files = [
+    ...(service?.files() ?? []),
+    ...('path' in options.serves ? [options.serves.path] : []),
+  ]
+  const projects = [workingDirectory(), options.chdir, ...files].flatMap((path) => {
+    if (path === undefined) return []
+    const directory = files.includes(path) ? dirname(path) : path
+    // The program may be given as its directory, so the search begins at the path itself.
+    return findProject(path) ?? (isShared(directory) ? [] : projectAt(directory))
+  })
+  return [...new Map(projects.map((project) => [project.path, project])).values()]
+}
+
+/** Whether a server with these projects is known to belong to another project than `own`. Pure. */
+export function isOtherProject(own: Project, ofServer: readonly Project[]): boolean {
+  return ofServer.length > 0 && !ofServer.some((project) => isSameProject(own, project))
+}
+
+function isSameProject(own: Project, other: Project): boolean {
+  const somePaths = (test: (own: string, other: string) => boolean): boolean =>
+    [own.path, own.realPath].some((path) => test(path, other.path) || test(path, other.realPath))
+  if (somePaths((one, two) => one === two)) return true
+  // A monorepo contains its apps, and an app its build output.
+  const mayContain = !(own.hasConfiguration && other.hasConfiguration)
+  if (mayContain && somePaths((outer, inner) => inner.startsWith(`${outer}/`))) return true
+  if (own.packageName !== '' && own.packageName === other.packageName) return true
+  const hasOtherName = own.packageName !== '' && other.packageName !== ''
+  const areReleases = somePaths((one, two) => {
+    const [outer, inner] = [withoutRelease(one), withoutRelease(two)]
+    return outer === inner || (mayContain && inner.startsWith(`${outer}/`))
+  })
+  // In the usual layout a new release may rename its package. Elsewhere two names are two apps.
+  if (areReleases && (!hasOtherName || own.realPath.includes('/releases/'))) return true
+  return !hasOtherName && (isBesideLinkTarget(own, other) || isBesideLinkTarget(other, own))
+}
+
+/** What changes in a path from one release to the next. */
+const releasePart = new RegExp(
+  [
+    // Capistrano's layout: /srv/shop/releases/NAME, with the symlink /srv/shop/current.
+    '/releases/[^/]+|/current',
+    // /srv/shop/v2, /srv/shop/20240131, or a commit.
+    String.raw`/(v|r|rel|release)?[-_]?\d[\d._T-]*|/[\da-f]{7,40}`,
+    // /srv/shop-1.2.3, /srv/shop-20240131
+    String.raw`[-_](v\d+|v?\d+\.[\d.]+|\d{6}[\d_T-]*)`,
+  ]
+    .map((part) => `(?:${part})(?=/|$)`)
+    .join('|'),
+  'g',
+)
+
+function withoutRelease(path: string): string {
+  return path.replace(releasePart, '/*')
+}
+
+/** With the symlink /srv/shop/live to /srv/shop/blue, /srv/shop/green is another release. */
+function isBesideLinkTarget({ realPath }: Project, linked: Project): boolean {
+  const releases = dirname(linked.realPath)
+  const isLink = linked.path !== linked.realPath
+  const isNearby = [releases, dirname(releases)].includes(dirname(linked.path))
+  return isLink && isNearby && dirname(linked.path) !== '/' && dirname(realPath) === releases
+}
+
+function projectAt(path: string): Project {
+  return {
+    path,
+    realPath: realPathOf(path),
+    packageName: packageNameIn(path),
+    hasConfiguration: hasConfiguration(path),
+  }
+}
+
+function hasConfiguration(directory: string): boolean {
+  return configurationFiles.some((name) => existsSync(join(directory, name)))
+}
+
+/** Services and cron jobs run in these directories, whatever project they belong to. */
+function isShared(directory: string): boolean {
+  try {
+    return directory === '/' || directory === homedir()
+  } catch {
+    // A user without an entry in /etc/passwd and without HOME.
+    return false
+  }
+}
+
+function realPathOf(path: string): string {
+  try {
+    return realpathSync.native(path)
+  } catch {
+    return path
+  }
+}
+
+function packageNameIn(directory: string): string {
+  try {
+    const text = readFileSync(join(directory, 'package.json'), 'utf8')
+    const { name } = JSON.parse(text.replace(/^\ufeff/, ''))
+    return typeof name === 'string' ? name : ''
+  } catch {
+    return ''
+  }
+}

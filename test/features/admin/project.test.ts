@@ -1,0 +1,71 @@
+/** Which directories count as the same project. */
+
+import { join } from 'node:path'
+import { test } from 'tap'
+import { findProject, isOtherProject, type Project } from '../../../src/features/admin/project.js'
+
+/** `PATH`, then optionally `->REAL_PATH`, `name=PACKAGE` and `config`. */
+function project(text: string): Project {
+  const [path = '', ...words] = text.split(' ')
+  const after = (prefix: string) =>
+    words.find((word) => word.startsWith(prefix))?.slice(prefix.length)
+  return {
+    path,
+    realPath: after('->') ?? path,
+    packageName: after('name=') ?? '',
+    hasConfiguration: words.includes('config'),
+  }
+}
+
+const same = [
+  ['/srv/shop', '/srv/shop'],
+  ['/data/shop', '/srv/shop ->/data/shop'],
+  ['/srv/shop/releases/b', '/srv/shop/releases/a'],
+  ['/srv/shop/releases/b name=store', '/srv/shop/current ->/srv/shop/releases/a name=shop'],
+  ['/srv/shop/releases/b/api config', '/srv/shop/current/api config'],
+  ['/srv/shop/releases/b', '/srv/shop/releases/a/dist'],
+  ['/srv/shop/v2', '/srv/shop/v1'],
+  ['/srv/shop-1.3.0', '/srv/shop-1.2.9'],
+  ['/srv/shop/9fceb02', '/srv/shop/e83c516'],
+  ['/srv/shop/green', '/srv/shop/live ->/srv/shop/blue'],
+  ['/build/tmp name=shop', '/srv/shop name=shop'],
+  ['/repo name=all', '/repo/apps/shop name=shop config'],
+] as const
+
+const other = [
+  ['/srv/blog', '/srv/shop'],
+  ['/srv/shop', '/srv/shop-admin'],
+  ['/srv/app1', '/srv/app2'],
+  ['/srv/blog/releases/1', '/srv/shop/releases/1'],
+  ['/srv/blog/current', '/srv/shop/current'],
+  ['/srv/1 name=blog', '/srv/2 name=shop'],
+  ['/data/blog', '/srv/shop ->/data/shop'],
+  ['/repo/apps/blog', '/repo/apps/shop'],
+  ['/repo/apps/blog name=blog', '/repo name=all'],
+  ['/srv config', '/srv/shop config'],
+] as const
+
+test('isOtherProject: releases of one app are one project, and other apps are not', async (t) => {
+  for (const [expected, pairs] of [
+    [false, same],
+    [true, other],
+  ] as const) {
+    for (const [own, server] of pairs) {
+      t.equal(isOtherProject(project(own), [project(server)]), expected, `${own} | ${server}`)
+    }
+  }
+  t.notOk(isOtherProject(project('/srv/blog'), []), 'a server that is too old to tell')
+})
+
+test('findProject: takes the nearest package.json or configuration file', async (t) => {
+  const root = t.testdir({
+    'package.json': '\ufeff{ "name": "shop" }\r\n',
+    src: { lib: {} },
+    api: { 'preforkd.config.json': '{}' },
+    broken: { 'package.json': '{' },
+  })
+  t.has(findProject(join(root, 'src/lib')), { path: root, packageName: 'shop' })
+  t.has(findProject(join(root, 'api')), { path: join(root, 'api'), hasConfiguration: true })
+  t.has(findProject(join(root, 'broken')), { path: join(root, 'broken'), packageName: '' })
+  t.equal(findProject('/'), undefined)
+})
