@@ -142,10 +142,11 @@ const lines: readonly BuiltRow[] = [
     inject: 'four kids that write short lines as fast as they can, and serve',
     async run(bed) {
       const flooders = hostile('floods-its-output', { BAD_KIDS: '1,2,3,4' })
-      const server = await bed.serve({ ...flooders, kids: 5 })
+      // No line is dropped, so a flooder blocks for seconds in each write, and it knows no pings.
+      const server = await bed.serve({ ...flooders, kids: 5, acceptTimeout: 60_000 })
       bed.figures['a client beside four floods of output'] = await usualTime(server)
       const { counters } = await server.status()
-      assert.deepEqual(counters.kills, {}, 'no kid is killed for waiting to write')
+      assert.deepEqual(counters.kills, {}, 'no kid is killed for its output')
       await server.logged(/^a$/)
     },
   },
