@@ -50,6 +50,9 @@ export const long = [
   'test/process/leave-timeout.test.ts',
   'test/cli/one-release.test.ts',
   'test/cli/jobs.test.ts',
+  // Programs that take seconds to open a port.
+  'test/cli/late-ports.test.ts',
+  'test/release/slow-start.test.ts',
   // Several deploys each, for every way to serve; `rollback.test.ts` deploys by symlink too.
   'test/cli/deploy-symlink.test.ts',
   'test/cli/deploy-pinned.test.ts',

@@ -1,11 +1,8 @@
 /** Programs open and close their own places, at any time, and each kid serves only what its program has opened. */
 
-import { readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'tap'
 import { ask } from '../clients/http.js'
 import type { Where } from '../clients/tcp.js'
-import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { fixture, freePorts, Run } from '../harness/run.js'
 
@@ -45,34 +42,4 @@ test('a port for all kids, one for each, and one that is opened later', async (t
   await until(isClosed, 'it to be closed with the last server')
   t.match(await says(port), `${port} `, 'the others go on')
   await run.stop(t)
-})
-
-test('after a reload, new code listens elsewhere: at another port, and at a path that it deletes first', async (t) => {
-  const port = await freePorts(2)
-  const cwd = shortDirectory(t)
-  const path = join(cwd, 'app.sock')
-  const write = (at: number) =>
-    writeFileSync(
-      join(cwd, 'server.js'),
-      `const { rmSync } = require('node:fs')
-      const { createServer } = require('node:http')
-      rmSync('app.sock', { force: true })
-      for (const place of ['app.sock', ${at}]) createServer((q, s) => s.end('at ${at}')).listen(place)
-      process.on('SIGTERM', () => { rmSync('app.sock', { force: true }); process.exit(0) })`,
-    )
-  write(port)
-  const run = new Run(t, ['--kids', '2', 'server.js'], { cwd })
-  t.same(new Set((await run.ready()).addresses), new Set([`[::]:${port}`, `unix:${path}`]))
-  t.equal(await says(path), `at ${port}`)
-  write(port + 1)
-  run.signal('SIGHUP')
-  await run.logged(/^reloaded: generation 2/)
-  t.equal(await says(port + 1), `at ${port + 1}`)
-  await until(async () => (await says(port)) === 'refused', 'the old port to be closed')
-  const isThere = async () => (await says(path)) === `at ${port + 1}`
-  await until(isThere, 'the path to be there again')
-  rmSync(path, { force: true })
-  await until(isThere, 'it also if somebody else removes it')
-  await run.stop(t)
-  t.strictSame(readdirSync(cwd), ['server.js'])
 })

@@ -30,11 +30,56 @@ t.test('clients are refused when the last program has closed its server', async 
   const scene = withPlaces([0, 1], [0, 1])
   const close = (kid: number) => scene.feed({ type: 'listens', kid, listener: 1, on: false })
   t.strictSame(names(close(1)), [])
-  t.strictSame(names(close(2)), ['unwatch', 'shutListener', 'unserved'])
+  t.strictSame(names(close(2)), [], 'it may be about to exit')
+  scene.pass(1_000)
+  scene.turn()
   t.notOk(scene.listener(1).open)
   scene.feed({ type: 'opened', listener: 1, depthKnown: true })
   listenAt(scene, 1, [1])
   t.strictSame(orders(scene.rush(1, 1)), ['1 x 1'], 'it may listen there again')
+})
+
+for (const places of [[0], [0, 1]]) {
+  t.test(
+    `clients wait if a program closes one of ${places.length} servers and exits`,
+    async (t) => {
+      const scene = withPlaces(places)
+      scene.pass(60_000)
+      scene.feed({ type: 'listens', kid: 1, listener: 0, on: false })
+      scene.pass(places.length === 1 ? 20_000 : 900)
+      scene.turn()
+      scene.reaped(1)
+      scene.turn()
+      // The successor fails in the same way before it is up.
+      listenAt(scene, 2, [0])
+      scene.feed({ type: 'listens', kid: 2, listener: 0, on: false })
+      scene.pass(2_000)
+      scene.turn()
+      t.ok(scene.listener(0).open)
+    },
+  )
+}
+
+t.test('a port that the program needs for itself is shut at once', async (t) => {
+  const scene = withPlaces([0])
+  const close = { type: 'listens', kid: 1, listener: 0, on: false, atOnce: true } as const
+  t.strictSame(names(scene.feed(close)), ['unwatch', 'shutListener', 'unserved'])
+})
+
+t.test('a successor has 10 s more for a port than its predecessor needed', async (t) => {
+  const scene = withPlaces([0])
+  scene.pass(20_000)
+  listenAt(scene, 1, [1])
+  scene.reaped(1)
+  scene.turn()
+  listenAt(scene, 2, [0])
+  scene.says(2, 'idle 1')
+  scene.pass(29_000)
+  scene.turn()
+  t.ok(scene.listener(1).open)
+  scene.pass(1_000)
+  scene.turn()
+  t.notOk(scene.listener(1).open)
 })
 
 t.test('they wait while a kid is replaced', async (t) => {
@@ -56,6 +101,9 @@ t.test('new code that listens elsewhere ends the old place', async (t) => {
   scene.turn()
   t.equal(scene.does(1), 'leaving')
   t.ok(scene.listener(0).open, 'it may still listen there, a moment later')
+  scene.pass(9_000)
+  scene.turn()
+  t.ok(scene.listener(0).open, 'or when it has its database')
   scene.pass(1_000)
   scene.turn()
   t.strictSame([scene.listener(0).open, scene.listener(1).open], [false, true])

@@ -12,6 +12,10 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     depthKnown,
     watched: false,
     open: true,
+    /** The kid whose program has last closed its server here, unless one has listened since. */
+    closedBy: undefined as { kid: KidNumber; at: number } | undefined,
+    /** How long after its kid was up a program has last begun to listen here. */
+    lateByMs: 0,
     /** How many kids at least are ordered at once because orders are late: 0, 1, 2, 4 … */
     ordersAtOnce: 0,
     /**

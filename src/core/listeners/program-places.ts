@@ -1,7 +1,7 @@
 /** Listeners that programs open and close themselves. Asked in every round. */
 
 import type { Event } from '../events.js'
-import { listensAt } from '../kids/kid-record.js'
+import { type Kid, listensAt } from '../kids/kid-record.js'
 import { isGoing, stateOf } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
 import { hasClosedAll, kidOf, listenerOf } from '../scoreboard.js'
@@ -24,40 +24,67 @@ export function onOpened(
   effects.push({ type: 'closeListener', listener, handedOver: false })
 }
 
+/** How long a program may take to exit after `server.close()`, or to open one more port. */
+const graceMs = 1_000
+/** How much longer than its predecessor a program may take to open a port. */
+export const minPortWaitMs = 10_000
+/** A port that was opened later than this is no part of the startup. */
+const maxLateByMs = 60_000
+
+/** `atOnce`: the program that closes its server needs the address itself. */
+export type ListensEvent = Extract<Event, { type: 'listens' }> & { atOnce?: boolean }
+
 /** The program of a kid serves a listener, or no longer does. */
-export function onListens(step: Step, event: Extract<Event, { type: 'listens' }>): void {
-  const { state } = step
-  const { listener, on } = event
+export function onListens(step: Step, event: ListensEvent): void {
+  const { state, now } = step
   const kid = kidOf(state, event.kid)
-  if (on) kid.listensAt?.add(listener)
-  else kid.listensAt?.delete(listener)
-  // A program that ends closes its servers. Others will serve there.
-  if (on || isGoing(kid) || state.phase !== 'running') return
-  // Many programs try a port first, and then listen there at another address. So this cannot wait.
-  const isServed = [...state.kids.values()].some((each) => listensAt(each, listener))
-  if (!isServed) shut(step, listenerOf(state, listener))
-}
-
-/** How long, in milliseconds, a program that listens may take until it listens at further places. */
-const listensAtMoreWithin = 1_000
-
-/**
- * Refuses clients where no program listens any more: each has closed its server there, or the new code of a reload listens
- * elsewhere. While a kid starts, and a moment longer, its program may still do so, and clients wait.
- */
-export function shutUnserved(step: Step): void {
-  const { state } = step
-  const { staying, pending } = census(step)
-  if (staying === 0 || pending > 0) return
-  const up = [...state.kids.values()].filter(({ stage }) => stage === 'up')
-  const settledAt = Math.max(...up.map(({ upAt }) => upAt)) + listensAtMoreWithin
-  if (step.now < settledAt) {
-    wake(step, settledAt)
+  const listener = listenerOf(state, event.listener)
+  if (event.on) {
+    kid.listensAt?.add(listener.number)
+    listener.closedBy = undefined
+    if (kid.stage === 'up') listener.lateByMs = now - kid.upAt
     return
   }
-  for (const listener of state.listeners) {
-    if (!up.some((kid) => listensAt(kid, listener.number))) shut(step, listener)
+  kid.listensAt?.delete(listener.number)
+  // A program that ends closes its servers. Others will serve there.
+  if (isGoing(kid) || state.phase !== 'running') return
+  listener.closedBy = { kid: kid.number, at: now }
+  // Many programs probe a port at startup, and then need it to be free.
+  const isProbe = kid.stage === 'pending' && !state.pool.everUp
+  const isServed = [...state.kids.values()].some((each) => listensAt(each, listener.number))
+  if (!isServed && (isProbe || event.atOnce)) shut(step, listener)
+}
+
+/** How long a new kid may take to listen on a port that its predecessors have served. */
+export function portWaitMs({ lateByMs }: ListenerState): number {
+  return lateByMs > maxLateByMs ? graceMs : minPortWaitMs + lateByMs
+}
+
+/** Refuses clients where no program listens any more, and none is expected to. Until then they wait. */
+export function shutUnserved(step: Step): void {
+  const kids = [...step.state.kids.values()].filter((kid) => !isGoing(kid))
+  for (const listener of step.state.listeners) {
+    if (!listener.open || kids.some((kid) => listensAt(kid, listener.number))) continue
+    const at = shutTime(kids, listener)
+    if (step.now >= at) shut(step, listener)
+    else wake(step, at)
   }
+}
+
+/** When to shut a listener that none of these kids serves. */
+function shutTime(kids: readonly Kid[], listener: ListenerState): number {
+  const { closedBy } = listener
+  const closer = kids.find(({ number }) => number === closedBy?.kid)
+  if (closedBy !== undefined && closer?.stage === 'up') {
+    // A program that has closed all its servers is about to exit, or its kid to be replaced.
+    const keepsRunning = closer.isApart || closer.listensAt?.size !== 0
+    return keepsRunning ? closedBy.at + graceMs : Number.POSITIVE_INFINITY
+  }
+  if (kids.length === 0 || kids.some(({ stage }) => stage === 'pending')) {
+    return Number.POSITIVE_INFINITY
+  }
+  const upAt = kids.map((kid) => kid.upAt)
+  return Math.max(Math.max(...upAt) + graceMs, Math.min(...upAt) + portWaitMs(listener))
 }
 
 function shut(step: Step, listener: ListenerState): void {

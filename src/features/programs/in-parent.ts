@@ -5,7 +5,7 @@ import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { ServerMessages } from '../messages/in-parent.js'
 import { Cluster } from './parent/cluster.js'
-import { ProgramPlaces } from './parent/program-places.js'
+import { ProgramPlaces, portWaitInReload } from './parent/program-places.js'
 import { nameSlowStarts } from './parent/slow-starts.js'
 import { whyNoProgram } from './program-file.js'
 
@@ -20,6 +20,11 @@ attachToServers((server) => {
   /** Only if programs open their listeners themselves. */
   let places: ProgramPlaces | undefined
   let isTrial = false
+  const warnOfKeptAddresses = () => {
+    const { parent, log } = server
+    if (parent === undefined) return
+    for (const warning of places?.keptAddresses.takeWarnings(parent) ?? []) log.warn(warning)
+  }
   return {
     check(options) {
       const { serves, listen } = options
@@ -38,8 +43,16 @@ attachToServers((server) => {
       places = new ProgramPlaces(parent, life.handed, isTrial)
     },
     forKid({ options, numbers }, _, open) {
-      return options.serves.kind === 'app' ? places?.forKid(numbers.number, open) : undefined
+      const { parent } = server
+      if (options.serves.kind !== 'app' || parent === undefined) return undefined
+      const portWaitMs = portWaitInReload(parent.state)
+      return places?.forKid(numbers.number, open) ?? { settings: () => ({ portWaitMs }) }
     },
+    hear({ type }) {
+      if (type === 'up') warnOfKeptAddresses()
+    },
+    // A program may listen after its kid is up.
+    look: warnOfKeptAddresses,
     get refusal() {
       return places?.refused
     },

@@ -49,6 +49,8 @@ addOptions(programRows, 'app')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
+    /** Set in a reload: how long the kid waits for ports that the old kids serve, before it is up. */
+    readonly portWaitMs?: number | undefined
     /** Set if the program opens its listeners itself: see places.ts. */
     readonly places?: {
       /** The descriptors for its questions, and for the answers. */
@@ -59,6 +61,8 @@ declare module '../../protocol/kid-settings.js' {
       readonly usual: readonly number[]
       /** How many of the first listeners a service manager has handed in. */
       readonly handed: number
+      /** Whether the parent knows the question `free`. Earlier ones take `close` for that. */
+      readonly knowsFree?: boolean
     }
   }
 }

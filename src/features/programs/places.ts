@@ -9,8 +9,11 @@ export type PlaceQuestion =
    * place of the kids before will do.
    */
   | { readonly type: 'listen' | 'export'; readonly address: string }
-  /** The program has closed its server there, and may do with the place what it likes after the answer. */
-  | { readonly type: 'close'; readonly listener: number }
+  /**
+   * The program has closed its server there, or has not opened one in time. Clients wait for a
+   * moment, in case it exits. With `free`, it needs the address itself right after the answer.
+   */
+  | { readonly type: 'close' | 'free'; readonly listener: number }
 
 /** Written as JSON. */
 export type PlaceAnswer =
@@ -27,13 +30,14 @@ export type PlaceAnswer =
   | { readonly type: 'failed'; readonly code: string }
 
 export function formatPlaceQuestion(question: PlaceQuestion): string {
-  const about = question.type === 'close' ? question.listener : question.address
+  const about = 'listener' in question ? question.listener : question.address
   return `${question.type} ${about}\n`
 }
 
 /** Reads a line without its end. Returns undefined if it is no question. */
 export function parsePlaceQuestion(line: string): PlaceQuestion | undefined {
-  const [, type, about = ''] = /^(listen|export|close) (.+)$/.exec(line) ?? []
+  const [, type, about = ''] = /^(listen|export|close|free) (.+)$/.exec(line) ?? []
   if (type === 'listen' || type === 'export') return { type, address: about }
-  return type === 'close' && /^\d{1,6}$/.test(about) ? { type, listener: Number(about) } : undefined
+  const isClose = type === 'close' || type === 'free'
+  return isClose && /^\d{1,6}$/.test(about) ? { type, listener: Number(about) } : undefined
 }

@@ -94,10 +94,19 @@ export class OwnPlaces implements Claims {
     return /^\s*\d{1,5}\s*$/.test(PORT) ? { port: Number(PORT), host: '::' } : { port: usualPort }
   }
 
-  release(places: readonly Place[]): void {
+  get missing(): string[] {
+    return [...this.#expected].map((number) => `${this.#inherited[number]?.address}`)
+  }
+
+  dropMissing(): void {
+    for (const listener of this.#expected) this.#ask({ type: 'close', listener })
+  }
+
+  release(places: readonly Place[], atOnce: boolean): void {
+    const type = atOnce && this.#settings.knowsFree ? 'free' : 'close'
     for (const { number } of places) {
       delete this.#listeners[number]
-      this.#ask({ type: 'close', listener: number })
+      this.#ask({ type, listener: number })
     }
   }
 

@@ -29,8 +29,12 @@ export interface Claims {
   claim(asked: Asked, server: Server): Claim
   /** The program listens nowhere, but exports something to serve. Returns where. */
   forExport(): ListenOptions
-  /** The program has closed its server. */
-  release(places: readonly Place[]): void
+  /** The program has closed its server. `atOnce`: Node.js is about to open the same address. */
+  release(places: readonly Place[], atOnce: boolean): void
+  /** The addresses at which the program is still expected to listen. */
+  readonly missing: readonly string[]
+  /** The program has had its time for those. */
+  dropMissing(): void
   /** Whether the program needs to claim nothing more. */
   readonly areComplete: boolean
   /** How long, in milliseconds, it may take from one `listen()` to the next before it is up without the rest. */
@@ -52,6 +56,16 @@ export class KidClaims implements Claims {
   get areComplete(): boolean {
     return this.#free.size === 0
   }
+
+  get missing(): string[] {
+    const taken = [...this.#taken.keys()].flat()
+    return [...this.#free]
+      .filter((place) => !taken.some((other) => sharesPort(place, other)))
+      .map(({ path, port }) => path ?? `port ${port}`)
+  }
+
+  /** The option `listen` keeps them open. */
+  dropMissing(): void {}
 
   claim(asked: Asked): readonly Place[] | 'alone' {
     const free = [...this.#free]

@@ -240,17 +240,40 @@ export class App {
     }
     if (this.#handling !== undefined) this.#prepare(server)
     this.#news.emit('listens')
+    clearTimeout(this.#more)
     if (this.#claims.areComplete) this.#news.emit('complete')
-    else this.#awaitMore()
+    else if (!this.#isUp) this.#awaitMore()
   }
 
-  /** The program may listen at more places, and then it is up when it has them too. */
+  /**
+   * The program may listen at more places, and then it is up when it has them too. In a reload the
+   * old kids stay until this kid is up, so it waits long for the ports that they serve.
+   */
   #awaitMore(): void {
-    clearTimeout(this.#more)
-    this.#more = setTimeout(() => {
+    const claims = this.#claims
+    const portWaitMs = claims.missing.length > 0 ? this.#portWaitMs : 0
+    const giveUp = () => {
       // What it has tried may be closed again.
-      if (this.#byPlace.size > 0) this.#news.emit('complete')
-    }, this.#claims.patience)
+      if (this.#byPlace.size === 0 || this.#hasForked) return
+      if (portWaitMs > 0) {
+        const waited = `${Math.round(portWaitMs / 1_000)} s`
+        const missing = claims.missing.join(', ')
+        this.#own.handle.log.warn(
+          `the new release does not listen on ${missing} after ${waited}: the reload goes on without`,
+        )
+        claims.dropMissing()
+      }
+      this.#news.emit('complete')
+    }
+    clearTimeout(this.#more)
+    this.#more = setTimeout(giveUp, Math.max(claims.patience, portWaitMs))
+  }
+
+  /** A release that drops a port must still be up within `readyTimeout`, which counts from the spawn. */
+  get #portWaitMs(): number {
+    const { portWaitMs = 0, readyTimeout, given } = this.#settings
+    if (!given.includes('readyTimeout')) return portWaitMs
+    return Math.min(portWaitMs, (readyTimeout - performance.now()) / 2)
   }
 
   #onClosed({ places }: Listening): void {

@@ -100,7 +100,7 @@ export class Servers {
   openAll(): void {
     this.#opensAll = true
     for (const listening of [...this.#listening.values()]) {
-      this.#release(listening)
+      this.#release(listening, true)
       openAlone(listening.server, listening.asked)
     }
   }
@@ -163,13 +163,13 @@ export class Servers {
       server.once('close', () => (ours === undefined ? callback(notRunning()) : callback()))
     }
     if (ours === undefined) return
-    this.#release(ours)
+    this.#release(ours, false)
     this.#endIfDone(server)
   }
 
-  #release(listening: Listening): void {
+  #release(listening: Listening, atOnce: boolean): void {
     this.#listening.delete(listening.server)
-    this.#claims.release(listening.places)
+    this.#claims.release(listening.places, atOnce)
     this.#events.closed(listening)
   }
 

@@ -1,13 +1,20 @@
 /** Opens listeners when programs call `listen()`, for all kids at once. One for each server whose programs listen themselves. */
 
+import type { Kid } from '../../../core/kids/kid-record.js'
+import {
+  type ListensEvent,
+  minPortWaitMs,
+  portWaitMs,
+} from '../../../core/listeners/program-places.js'
 import type { KidNumber, ListenerNumber } from '../../../core/numbers.js'
-import { hasClosedAll } from '../../../core/scoreboard.js'
+import { hasClosedAll, listenerOf, type State } from '../../../core/scoreboard.js'
 import type { ListenError } from '../../../errors.js'
 import {
   formatListenAddress,
   type ListenAddress,
   parseListenAddress,
   type SocketAddress,
+  type TcpAddress,
 } from '../../../options/listen-address.js'
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
 import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
@@ -21,10 +28,12 @@ import { openListeners } from '../../../system/sockets/open-listeners.js'
 import { linkBack, withLink } from '../../../system/sockets/socket-file.js'
 import { UnboundSockets } from '../../../system/sockets/unbound.js'
 import type { PlaceAnswer, PlaceQuestion } from '../places.js'
+import { KeptAddresses } from './kept-addresses.js'
 import { pipesForPlaces } from './place-pipes.js'
 
 export class ProgramPlaces {
   readonly sockets = new UnboundSockets()
+  readonly keptAddresses = new KeptAddresses()
   /** Why a place could not be opened, if that was the last answer. Most programs end then. */
   refused: ListenError | undefined
   readonly #parent: Parent
@@ -54,14 +63,19 @@ export class ProgramPlaces {
     )
     const { free } = this.sockets
     const usual = this.#usual()
+    const { state } = this.#parent
+    const waits = usual.map((number) => portWaitMs(listenerOf(state, number)))
     return {
       ...pipes,
       spareFds: [...kidFds, ...free.map(({ fd }) => fd)],
       settings: (inKid) => ({
+        portWaitMs: portWaitInReload(state, Math.max(0, ...waits)),
         places: {
           pipes: [inKid(kidFds[0]), inKid(kidFds[1])],
           spares: Object.fromEntries(free.map(({ id, fd }) => [id, inKid(fd)])),
-          ...{ usual, handed: this.#handed },
+          usual,
+          handed: this.#handed,
+          knowsFree: true,
         },
       }),
     }
@@ -97,10 +111,11 @@ export class ProgramPlaces {
 
   async #answer(kid: KidNumber, question: PlaceQuestion): Promise<PlaceAnswer> {
     const { state } = this.#parent
-    if (question.type === 'close') {
-      // A kid may name any number. Only what its program has asked for can be closed.
-      const hasIt = state.kids.get(kid)?.listensAt?.has(question.listener)
-      if (hasIt) this.#parent.serves(kid, question.listener, false)
+    if ('listener' in question) {
+      const { type, listener } = question
+      // A kid may name any number. It can free only what its program has asked for.
+      const atOnce = type === 'free' && state.kids.get(kid)?.listensAt?.has(listener) === true
+      if (listener < state.listeners.length) this.#close(kid, listener, atOnce)
       return { type: 'alone' }
     }
     this.refused = undefined
@@ -110,6 +125,32 @@ export class ProgramPlaces {
     // The kid may have died meanwhile.
     if (answer.type !== 'at' || !state.kids.has(kid)) return answer
     for (const { listener } of answer.places) this.#parent.serves(kid, listener, true)
+    return answer
+  }
+
+  #close(kid: KidNumber, listener: ListenerNumber, atOnce: boolean): void {
+    this.keptAddresses.onClose(kid, listener)
+    if (!this.#parent.state.kids.has(kid)) return
+    const event: ListensEvent = { type: 'listens', kid, listener, on: false, atOnce }
+    this.#parent.tell(event)
+  }
+
+  /** Opens an address, or finds the listener that has its port. */
+  async #openTcp(kid: KidNumber, address: TcpAddress): Promise<PlaceAnswer> {
+    const { state } = this.#parent
+    const place = formatListenAddress(address)
+    const [open] = this.#listeners((its) => formatListenAddress(its) === place)
+    for (const listener of open === undefined ? this.#listeners(hasPort(address)) : []) {
+      const { closedBy } = listenerOf(state, listener)
+      // The program moves its server to another address. A successor that starts only probes.
+      const moves = closedBy?.kid === kid && state.kids.get(kid)?.stage === 'up'
+      if (moves) this.#close(kid, listener, true)
+    }
+    const answer = open === undefined ? await this.#open(address) : this.#at([open])
+    for (const { listener } of answer.type === 'at' ? answer.places : []) {
+      const isOnPort = this.#listeners(hasPort(address)).includes(listener)
+      if (isOnPort) this.keptAddresses.onListen(kid, listener, place)
+    }
     return answer
   }
 
@@ -133,6 +174,7 @@ export class ProgramPlaces {
     if (handed >= 0 && handed < this.#handed) return this.#at([handed])
     if (address.kind === 'loopback') return this.#open(address)
     if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
+    if (address.kind === 'tcp' && address.port !== 0) return this.#openTcp(kid, address)
     const place = formatListenAddress(address)
     const [there] = this.#listeners((its) => formatListenAddress(its) === place)
     if (there !== undefined) {
@@ -141,7 +183,7 @@ export class ProgramPlaces {
       if (file !== undefined) linkBack(file)
       return this.#at([there])
     }
-    if (address.kind === 'tcp' && address.port === 0) {
+    if (address.kind === 'tcp') {
       // A program that finds its port taken by the kids before listens at any. It is to be where they are. Another port is for
       // its own use, and what connects there must reach this very process.
       if (!isFirst) return { type: 'alone' }
@@ -190,9 +232,7 @@ export class ProgramPlaces {
       if (code === 'EADDRINUSE') {
         // A program that tries its port at one address, and then listens at another, finds its own server there if it is not
         // the first kid. What was free for the first must be free for all.
-        const [ours] = this.#listeners(
-          (its) => address.kind === 'tcp' && its.kind === 'tcp' && its.port === address.port,
-        )
+        const [ours] = this.#listeners(hasPort(address))
         if (ours !== undefined) return this.#at([ours])
         if (this.#isTrial) return this.#open(elsewhere(address))
       }
@@ -208,6 +248,23 @@ export class ProgramPlaces {
     if (spare !== undefined) this.#spares.set(number, spare)
     return number
   }
+}
+
+/**
+ * How long a kid that starts now waits for the ports of the old kids. undefined unless it is the
+ * first of a reload: otherwise no kid leaves for it, or a new kid serves these ports already.
+ */
+export function portWaitInReload(
+  { kids, generations }: State,
+  waitMs = minPortWaitMs,
+): number | undefined {
+  const up = [...kids.values()].filter(({ stage, isApart }) => stage === 'up' && !isApart)
+  const isOld = ({ generation }: Kid) => generation !== generations.current
+  return up.length > 0 && up.every(isOld) ? waitMs : undefined
+}
+
+function hasPort(address: ListenAddress): (its: SocketAddress) => boolean {
+  return (its) => address.kind === 'tcp' && its.kind === 'tcp' && its.port === address.port
 }
 
 /** A free place like this one. */

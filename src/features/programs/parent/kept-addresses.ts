@@ -1,0 +1,50 @@
+/** Warns when a program asks for another address on a port that is already open: that needs a restart. */
+
+import type { KidNumber, ListenerNumber } from '../../../core/numbers.js'
+import { formatListenAddress } from '../../../options/listen-address.js'
+import type { Parent } from '../../../parent/loop/parent.js'
+import type { Listener } from '../../../system/sockets/listeners.js'
+
+/*
+ * The kernel does not let 127.0.0.1:80 listen beside 0.0.0.0:80, and closing the old socket would
+ * reset its clients. So the program gets the old socket. Many programs probe their port at several
+ * addresses first, so only what a kid still holds when it is up counts.
+ */
+export class KeptAddresses {
+  /** The addresses that each kid has asked for at each of its listeners. */
+  readonly #asked = new Map<KidNumber, Map<ListenerNumber, string[]>>()
+  #warned = { generation: 0, texts: new Set<string>() }
+
+  onListen(kid: KidNumber, listener: ListenerNumber, address: string): void {
+    const ofKid = this.#asked.get(kid) ?? new Map<ListenerNumber, string[]>()
+    // A kid may ask any number of times.
+    const addresses = [...(ofKid.get(listener) ?? []).slice(0, 3), address]
+    this.#asked.set(kid, ofKid.set(listener, addresses))
+  }
+
+  onClose(kid: KidNumber, listener: ListenerNumber): void {
+    this.#asked.get(kid)?.delete(listener)
+  }
+
+  /** The warnings that are new in this generation. */
+  takeWarnings({ state, listeners }: Parent): string[] {
+    const warnings: string[] = []
+    for (const [number, ofKid] of this.#asked) {
+      const kid = state.kids.get(number)
+      if (kid === undefined) this.#asked.delete(number)
+      if (kid?.stage !== 'up' || kid.generation !== state.generations.current) continue
+      if (this.#warned.generation !== kid.generation) {
+        this.#warned = { generation: kid.generation, texts: new Set() }
+      }
+      for (const [listener, addresses] of ofKid) {
+        const open = formatListenAddress((listeners[listener] as Listener).address)
+        if (addresses.includes(open) || this.#warned.texts.has(open)) continue
+        this.#warned.texts.add(open)
+        warnings.push(
+          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${open}: another address on the same port needs a restart`,
+        )
+      }
+    }
+    return warnings
+  }
+}

@@ -1,0 +1,140 @@
+/** The ports of a program while its kids are replaced: opened late, dropped, moved, or closed at a crash. */
+
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { ask } from '../clients/http.js'
+import type { Where } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
+import { until } from '../harness/processes.js'
+import { freePorts, Run } from '../harness/run.js'
+import { Deploy } from '../process/deploy.js'
+
+/** The body of the answer over a new connection, or what became of it instead. */
+async function says(where: Where, path = '/'): Promise<string> {
+  const { failed, text } = await ask(where, path)
+  return failed ?? text
+}
+
+/** A program whose `open(port, host)` starts a server that answers with the pid. */
+const program = (body: string) => `import { createServer } from 'node:http'
+const open = (port, host = '127.0.0.1') =>
+  createServer((request, response) => response.end(String(process.pid))).listen(port, host)
+${body}`
+
+async function start(t: Test, body: string, ...flags: string[]) {
+  const deploy = new Deploy(t, program(body))
+  const run = new Run(t, [...flags, deploy.handler], { cwd: deploy.directory })
+  await run.ready()
+  return { deploy, run }
+}
+
+/** Asks until another process answers than `pid`. Returns all that was no answer. */
+async function failuresUntilReplaced(port: number, pid: string): Promise<string[]> {
+  const failures: string[] = []
+  await until(async () => {
+    const answer = await says(port)
+    if (/^\d+$/.test(answer)) return answer !== pid
+    failures.push(answer)
+    return false
+  }, 'the next kid to answer')
+  return failures
+}
+
+for (const how of ['by the program', 'by --listen', 'with reloadStep 0']) {
+  test(`a reload loses no client of a port that is opened late: ${how}`, async (t) => {
+    const port = await freePorts(2)
+    const listen = [port, port + 1].flatMap((each) => ['--listen', `127.0.0.1:${each}`])
+    const flags = { 'by --listen': listen, 'with reloadStep 0': ['--reload-step', '0'] }[how] ?? []
+    const { deploy, run } = await start(
+      t,
+      `open(${port}); open(${port + 1})`,
+      '--kids',
+      '1',
+      ...flags,
+    )
+    const pid = await says(port + 1)
+    deploy.write(program(`open(${port}); setTimeout(open, 3_000, ${port + 1})`))
+    run.signal('SIGHUP')
+    t.same(await failuresUntilReplaced(port + 1, pid), [])
+    await run.stop(t)
+  })
+}
+
+test('clients wait for the successor of a program that closes its server and exits', async (t) => {
+  const port = await freePorts(1)
+  const body = `await new Promise((resolve) => setTimeout(resolve, 500))
+  const server = open(${port})
+  server.on('request', ({ url }) => url === '/fail' && server.close(() => process.exit(1)))`
+  const { run } = await start(t, body, '--kids', '1')
+  t.same(await failuresUntilReplaced(port, await says(port, '/fail')), [])
+  await run.stop(t)
+})
+
+test('a pool on demand opens the port of its program, and keeps it without kids', async (t) => {
+  const port = await freePorts(1)
+  const { run } = await start(t, `open(${port})`, '--min-spare', '0', '--idle-timeout', '100ms')
+  await run.logged(/^kid 1 leaves: retire/)
+  await until(() => run.kids.length === 0, 'the first kid to end')
+  t.match(await says(port), /^\d+$/)
+  await run.stop(t)
+})
+
+test('a program that runs moves its server to another address on the same port', async (t) => {
+  const port = await freePorts(1)
+  const body = `const server = open(${port}, '0.0.0.0')
+  server.once('request', () => { server.close(); open(${port}) })`
+  const { run } = await start(t, body, '--kids', '1')
+  await says(port)
+  const isNarrow = async () => (await says(`127.0.0.2:${port}`)) === 'refused'
+  await until(isNarrow, 'the wide address to be closed')
+  await until(async () => /^\d+$/.test(await says(port)), 'the new address to be open')
+  t.same(run.lines(/needs a restart/), [])
+  await run.stop(t)
+})
+
+test('a reload says that another address on the same port needs a restart', async (t) => {
+  const port = await freePorts(1)
+  // Each kid probes another address first, which is no reason to warn.
+  const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
+  const { deploy, run } = await start(t, `${probe}; open(${port}, '0.0.0.0')`, '--kids', '2')
+  t.same(run.lines(/needs a restart/), [])
+  deploy.write(program(`open(${port})`))
+  run.signal('SIGHUP')
+  await run.logged(/^reloaded: generation 2/)
+  t.same(run.lines(/needs a restart/), [
+    `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: another address on the same port needs a restart`,
+  ])
+  await run.stop(t)
+})
+
+test('after a reload, new code listens elsewhere: at another port, and at a path that it deletes first', async (t) => {
+  const port = await freePorts(2)
+  const cwd = shortDirectory(t)
+  const path = join(cwd, 'app.sock')
+  const write = (at: number) =>
+    writeFileSync(
+      join(cwd, 'server.js'),
+      `const { rmSync } = require('node:fs')
+      const { createServer } = require('node:http')
+      rmSync('app.sock', { force: true })
+      for (const place of ['app.sock', ${at}]) createServer((q, s) => s.end('at ${at}')).listen(place)
+      process.on('SIGTERM', () => { rmSync('app.sock', { force: true }); process.exit(0) })`,
+    )
+  write(port)
+  const run = new Run(t, ['--kids', '2', '--ready-timeout', '15s', 'server.js'], { cwd })
+  t.same(new Set((await run.ready()).addresses), new Set([`[::]:${port}`, `unix:${path}`]))
+  t.equal(await says(path), `at ${port}`)
+  write(port + 1)
+  run.signal('SIGHUP')
+  await run.logged(/^the new release does not listen on \[::\]:\d+ after \d+ s/)
+  await run.logged(/^reloaded: generation 2/)
+  t.equal(await says(port + 1), `at ${port + 1}`)
+  await until(async () => (await says(port)) === 'refused', 'the old port to be closed')
+  const isThere = async () => (await says(path)) === `at ${port + 1}`
+  await until(isThere, 'the path to be there again')
+  rmSync(path, { force: true })
+  await until(isThere, 'it also if somebody else removes it')
+  await run.stop(t)
+  t.strictSame(readdirSync(cwd), ['server.js'])
+})
