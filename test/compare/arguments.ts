@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util'
 export const usage = `npm run compare -- BENCH [OPTIONS]
   connections  new TCP connections: some block their process; 32 in a closed loop
   http         the same over HTTP, kept and not; what wrk and ab get
+  overload     goodput at up to 5 times the capacity; has its own options: overload --help
   peers        requests a second, beside gunicorn and kids in C
   behind-proxy an app as it is behind nginx, beside node:cluster, pm2 and Watt
   reloads      POST requests through nginx and HAProxy meanwhile

@@ -7,6 +7,7 @@ import { machine } from './contest.js'
 import { costs } from './costs.js'
 import { http } from './http.js'
 import { messages } from './messages.js'
+import { overload } from './overload/bench.js'
 import { peers } from './peers.js'
 import { watched } from './watched.js'
 
@@ -15,8 +16,9 @@ const benches: Readonly<Record<string, (given: Arguments) => Promise<void>>> = {
   ...{ messages, watched, costs },
 }
 
-try {
-  const given = readArguments(process.argv.slice(2))
+async function run(args: readonly string[]): Promise<void> {
+  if (args[0] === 'overload') return overload(args.slice(1))
+  const given = readArguments(args)
   const bench = benches[given.bench]
   if (bench === undefined) {
     process.stderr.write(usage)
@@ -24,6 +26,10 @@ try {
   }
   console.log(`${machine()}\n${given.dist}`)
   await bench(given)
+}
+
+try {
+  await run(process.argv.slice(2))
 } catch (error) {
   process.stderr.write(`compare: ${(error as Error).message}\n`)
   process.exitCode = 1

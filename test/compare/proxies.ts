@@ -7,10 +7,13 @@ import { type Running, startProgram } from './servers.js'
 
 export type ProxyName = 'nginx' | 'haproxy'
 
+/** A port, or the path of a Unix socket. */
+type Upstream = number | string
+
 /** `workers`: processes of nginx. Each has connections of its own, and gives requests to the server with the fewest. */
 export async function startProxy(
   name: ProxyName,
-  to: readonly number[],
+  to: readonly Upstream[],
   workers = 1,
 ): Promise<Running> {
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-proxy-'))
@@ -22,16 +25,24 @@ export async function startProxy(
       writeFileSync(file, isNginx ? nginx(folder, port, to, workers) : haproxy(port, to))
       return isNginx ? ['nginx', '-c', file, '-p', folder] : ['haproxy', '-db', '-f', file]
     })
-    return { ...proxy, stop: () => proxy.stop().finally(remove) }
+    const stop = () => proxy.stop().finally(remove)
+    // The workers of nginx have no environment by which they could be found and killed.
+    return { ...proxy, stop, kill: stop }
   } catch (error) {
     remove()
     throw error
   }
 }
 
-function nginx(folder: string, port: number, to: readonly number[], workers: number): string {
+function addressOf(upstream: Upstream, unixPrefix: string): string {
+  return typeof upstream === 'number' ? `127.0.0.1:${upstream}` : `${unixPrefix}${upstream}`
+}
+
+function nginx(folder: string, port: number, to: readonly Upstream[], workers: number): string {
   const places = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-  return `daemon off;
+  // As root, its workers would otherwise run as a user who may not connect to a Unix socket.
+  const user = process.getuid?.() === 0 ? 'user root;\n' : ''
+  return `${user}daemon off;
 worker_processes ${workers};
 pid ${folder}/pid;
 error_log ${folder}/error.log error;
@@ -41,7 +52,7 @@ http {
   ${places.map((name) => `${name}_temp_path ${folder}/${name};`).join('\n  ')}
   upstream app {
     least_conn;
-    ${to.map((each) => `server 127.0.0.1:${each};`).join(' ')}
+    ${to.map((each) => `server ${addressOf(each, 'unix:')};`).join(' ')}
     keepalive 32;
     keepalive_timeout 2s;
   }
@@ -58,7 +69,7 @@ http {
 `
 }
 
-function haproxy(port: number, to: readonly number[]): string {
+function haproxy(port: number, to: readonly Upstream[]): string {
   return `defaults
   mode http
   timeout connect 5s
@@ -70,6 +81,6 @@ frontend web
 backend app
   http-reuse always
   default-server pool-purge-delay 1s
-${to.map((each, i) => `  server app${i} 127.0.0.1:${each}`).join('\n')}
+${to.map((each, i) => `  server app${i} ${addressOf(each, 'unix@')}`).join('\n')}
 `
 }

@@ -23,6 +23,8 @@ export interface Running {
   /** Its kids, or the processes of the cluster. */
   kids(): number[]
   stop(): Promise<void>
+  /** Ends it and all that it has started at once. */
+  kill(): Promise<void>
 }
 
 /** How long, in milliseconds, a server may take to start or to stop. */
@@ -41,10 +43,14 @@ export async function startPreforkd(
 ): Promise<Running> {
   const command = join(dist, 'cli/main.js')
   if (!existsSync(command)) throw new Error(`there is no built preforkd in ${dist}`)
-  return start([process.execPath, command, '--no-config', ...flags], env, async (started) => {
-    await started.ready()
-    return portOf(started.address())
-  })
+  return startCommand(
+    [process.execPath, command, '--no-config', ...flags],
+    env,
+    async (started) => {
+      await started.ready()
+      return portOf(started.address())
+    },
+  )
 }
 
 /** Starts a program that listens at the port that it is told. @throws Error where it does not */
@@ -53,7 +59,7 @@ export async function startProgram(
   env: NodeJS.ProcessEnv = {},
 ): Promise<Running> {
   const port = await freePort()
-  return start(wordsFor(port), { ...env, PORT: `${port}` }, async (started) => {
+  return startCommand(wordsFor(port), { ...env, PORT: `${port}` }, async (started) => {
     await started.listens(port)
     return port
   })
@@ -100,7 +106,7 @@ export function cpuOf({ pid, kids }: Running): { parent: number; all: number } {
 }
 
 /** Starts a program that ends when this process does, however that ends. `up` settles with its port once it serves. */
-async function start(
+export async function startCommand(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv,
   up: (started: Started) => Promise<number>,
@@ -117,8 +123,16 @@ async function start(
     const ended = until(() => started.exit !== undefined, `${program} to end`, patience)
     await ended.finally(() => started.killAll())
   }
+  const kill = async () => {
+    // A supervisor may start another process while its others are killed.
+    const isGone = () => {
+      started.killAll()
+      return started.exit !== undefined && started.left().length === 0
+    }
+    await until(isGone, `${program} to end`, patience)
+  }
   try {
-    return { port: await up(started), pid: started.pid, kids: () => started.kids, stop }
+    return { port: await up(started), pid: started.pid, kids: () => started.kids, stop, kill }
   } catch (error) {
     await stop()
     throw error

@@ -12,7 +12,7 @@ import { beside, type Running, startCluster, startPreforkd, startProgram } from 
 const processes = 4
 
 /** Watt needs Node.js 22. */
-const packages = {
+export const packages = {
   ...{ pm2: '7.0.4', wattpm: '3.65.0', '@platformatic/node': '3.65.0' },
   ...{ next: '16.5.2', react: '19.3.1', 'react-dom': '19.3.1' },
 }
@@ -67,7 +67,7 @@ export function unchanged(given: Arguments): Readonly<Record<string, () => Promi
   const watt = () =>
     inFolder(async (own) => {
       const server = await startProgram((port) => {
-        writeWatt(own, program, port)
+        writeWatt(own, program, port, processes)
         return [node, bin('wattpm/bin/cli.js'), 'start', own]
       })
       return { ports: [server.port], stop: server.stop }
@@ -91,7 +91,7 @@ export function unchanged(given: Arguments): Readonly<Record<string, () => Promi
   }
 }
 
-function writeWatt(folder: string, program: string, port: number): void {
+export function writeWatt(folder: string, program: string, port: number, workers: number): void {
   const write = (file: string, what: object) =>
     writeFileSync(join(folder, file), JSON.stringify(what))
   write('package.json', { type: 'module', main: 'main.mjs' })
@@ -99,6 +99,6 @@ function writeWatt(folder: string, program: string, port: number): void {
   const server = { hostname: '127.0.0.1', port }
   write('watt.json', {
     $schema: `https://schemas.platformatic.dev/@platformatic/node/${packages.wattpm}.json`,
-    runtime: { server, workers: processes, logger: { level: 'warn' } },
+    runtime: { server, workers, metrics: false, logger: { level: 'warn' } },
   })
 }

@@ -1,0 +1,150 @@
+/** Bench: goodput when more is offered than a server can serve, and clients hang up. */
+
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { randomFrom } from '../../../src/tools/herd/statistics/random.js'
+import { machine } from '../contest.js'
+import {
+  type OverloadArguments,
+  type Page,
+  pageNames,
+  type Route,
+  readArguments,
+  routeNames,
+  type Server,
+  serverNames,
+  usage,
+} from './arguments.js'
+import { arrivalsOf, type Cell, figuresOf, formatCell, formatTables } from './figures.js'
+import { offer, saturationRate } from './load.js'
+import { plot } from './plot.js'
+import { installPackages, startTarget, type Target, whyNot } from './servers.js'
+
+const capacitySeconds = 6
+/** under-pressure samples once a second, and must forget the warm-up. */
+const restMs = 1_200
+
+/** What servers are measured on together. */
+interface Setup {
+  readonly given: OverloadArguments
+  readonly folder: string
+  readonly page: Page
+  readonly route: Route
+  readonly capacity: number
+  readonly keep: (cell: Cell) => void
+}
+
+export async function overload(args: readonly string[]): Promise<void> {
+  const given = readArguments(args)
+  if (given === undefined) {
+    process.stdout.write(usage)
+    return
+  }
+  const { results, draw, svg, lists } = given
+  const all = results !== undefined && existsSync(results) ? readResults(results) : []
+  if (!draw) await measure(given, all)
+
+  // A later result replaces an earlier one.
+  const latest = new Map(
+    all.map((cell) => [[cell.server, cell.page, cell.route, cell.load].join(), cell]),
+  )
+  const isChosen = ({ server, page, route, load }: Cell) =>
+    [
+      lists.servers?.includes(server),
+      lists.pages?.includes(page),
+      lists.routes?.includes(route),
+      lists.loads?.includes(load),
+    ].every((isIn) => isIn !== false)
+  const cells = [...latest.values()].filter((cell) => !draw || isChosen(cell))
+  if (cells.length === 0) throw new Error('there are no results to show')
+  mkdirSync(dirname(svg), { recursive: true })
+  writeFileSync(svg, plot(cells))
+  console.log(`\n${formatTables(cells)}\n\nThe plot is in ${svg}.`)
+}
+
+/** A line of JSON for each cell, so that a run that is interrupted loses nothing. */
+function readResults(file: string): Cell[] {
+  const lines = readFileSync(file, 'utf8').split('\n').filter(Boolean)
+  try {
+    return lines.map((line) => JSON.parse(line))
+  } catch {
+    throw new Error(`${file} is not a file of results of this bench`)
+  }
+}
+
+/** Adds its cells to `all`. A page keeps the capacity that it has there. */
+async function measure(given: OverloadArguments, all: Cell[]): Promise<void> {
+  const { lists, results, baseline } = given
+  console.log(machine())
+  process.env.NEXT_TELEMETRY_DISABLED = '1'
+  const folder = installPackages()
+  if (results !== undefined) mkdirSync(dirname(results), { recursive: true })
+  const keep = (cell: Cell) => {
+    all.push(cell)
+    if (results !== undefined) appendFileSync(results, `${JSON.stringify(cell)}\n`)
+    const where = `${pageNames[cell.page]}, ${routeNames[cell.route]}, ${cell.load}x`
+    console.log(`${where}, ${serverNames[cell.server]}: ${formatCell(cell)}`)
+  }
+  const known = Object.keys(serverNames) as Server[]
+  const wanted =
+    lists.servers ?? known.filter((name) => name !== 'baseline' || baseline !== undefined)
+
+  for (const page of lists.pages ?? (['synthetic', 'next'] as const)) {
+    const capacity =
+      all.find((cell) => cell.page === page)?.capacity ?? (await capacityOf(given, folder, page))
+    console.log(`${pageNames[page]}: capacity ${capacity.toFixed(1)} requests/s`)
+    for (const route of lists.routes ?? (['direct', 'nginx'] as const)) {
+      const servers = wanted.filter((server) => {
+        const why = whyNot(folder, server, route)
+        if (why !== undefined) console.log(`${serverNames[server]} is left out: ${why}`)
+        return why === undefined
+      })
+      // The synthetic page needs hardly any CPU, so all its servers run side by side.
+      const groups = page === 'synthetic' ? [servers] : servers.map((server) => [server])
+      for (const group of groups)
+        await measureTogether({ given, folder, page, route, capacity, keep }, group)
+    }
+  }
+}
+
+/** The saturation rate of the baseline, or else of our preforkd, without a proxy. */
+async function capacityOf(given: OverloadArguments, folder: string, page: Page): Promise<number> {
+  const target = await startTarget(given, folder, { server: 'baseline', page, route: 'direct' })
+  const capacity = await saturationRate(target.port, capacitySeconds).finally(target.kill)
+  if (capacity === 0) throw new Error(`${pageNames[page]} was not served, so it has no capacity`)
+  return capacity
+}
+
+/** Offers one load after the other. A server that has not recovered from one is started anew. */
+async function measureTogether(setup: Setup, servers: readonly Server[]): Promise<void> {
+  const { given, folder, page, route, capacity, keep } = setup
+  const targets = new Map<Server, Target>()
+  try {
+    for (const load of given.lists.loads ?? [0.5, 1, 2, 5]) {
+      const missing = servers.filter((server) => !targets.has(server))
+      for (const server of missing)
+        targets.set(server, await startTarget(given, folder, { server, page, route }))
+      if (missing.length > 0) await sleep(restMs)
+
+      const recoverySeconds = load > 0.5 ? given.recoverySeconds : 0
+      const spike = { capacity, load, seconds: given.seconds, recoverySeconds }
+      // Every server gets the same arrivals. Those of one group are a little apart, for the clients' sake.
+      const arrivals = arrivalsOf(spike, randomFrom(1))
+      const cells = await Promise.all(
+        [...targets].map(async ([server, { port }], at): Promise<Cell> => {
+          await sleep(37 * at)
+          return { server, page, route, ...spike, ...figuresOf(spike, await offer(port, arrivals)) }
+        }),
+      )
+      for (const cell of cells) {
+        keep(cell)
+        if (cell.recoveryMs !== null) continue
+        await targets.get(cell.server)?.kill()
+        targets.delete(cell.server)
+      }
+    }
+  } finally {
+    for (const target of targets.values()) await target.kill()
+  }
+}

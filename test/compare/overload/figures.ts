@@ -1,0 +1,154 @@
+/** When the requests of the overload bench arrive, and the figures of what became of them. Pure. */
+
+import { aligned } from '../../../src/columns.js'
+import {
+  type Page,
+  pageNames,
+  type Route,
+  routeNames,
+  type Server,
+  serverNames,
+  settleSeconds,
+} from './arguments.js'
+
+/** Times are milliseconds since the spike began. */
+export interface Outcome {
+  readonly dueAt: number
+  readonly sentAt: number
+  /** Undefined unless a whole response with status 200 came before the client hung up. */
+  readonly servedAt: number | undefined
+}
+
+export interface Spike {
+  /** Requests a second. */
+  readonly capacity: number
+  /** A multiple of the capacity. */
+  readonly load: number
+  readonly seconds: number
+  /** Of half load after the spike. */
+  readonly recoverySeconds: number
+}
+
+type Figures = ReturnType<typeof figuresOf>
+
+/** One server under one load, as it is kept in a file of results. */
+export interface Cell extends Spike, Figures {
+  readonly server: Server
+  readonly page: Page
+  readonly route: Route
+}
+
+/** Random arrivals, but the exact number in each second: a short run must offer the load it names. */
+export function arrivalsOf(spike: Spike, random: () => number): number[] {
+  const arrivals: number[] = []
+  let owed = 0
+  for (let second = 0; second < spike.seconds + spike.recoverySeconds; second++) {
+    owed += spike.capacity * (second < spike.seconds ? spike.load : 0.5)
+    for (; owed >= 1; owed--) arrivals.push(1_000 * (second + random()))
+  }
+  return arrivals.sort((a, b) => a - b)
+}
+
+export function figuresOf(spike: Spike, outcomes: readonly Outcome[]) {
+  const from = 1_000 * settleSeconds
+  const end = 1_000 * spike.seconds
+  const latencies = outcomes.flatMap(({ sentAt, servedAt }) =>
+    servedAt !== undefined && servedAt >= from && servedAt < end ? servedAt - sentAt : [],
+  )
+  const lastFailure = outcomes.reduce(
+    (last, { dueAt, servedAt }) => (servedAt === undefined ? Math.max(last, dueAt) : last),
+    end,
+  )
+  const recoveryMs = lastFailure - end
+  const hasRecovered = recoveryMs <= 1_000 * Math.max(0, spike.recoverySeconds - 1)
+  return {
+    /** Responses a second that reached a waiting client, as a share of the capacity. */
+    goodput: latencies.length / (spike.seconds - settleSeconds) / spike.capacity,
+    /** Of those responses; null if there were none. */
+    p50Ms: percentile(latencies, 0.5),
+    /** From the end of the spike to the last request that failed; null without a good last second. */
+    recoveryMs: hasRecovered ? recoveryMs : null,
+    /** How late the clients sent their requests, at the 99th percentile. */
+    lagMs:
+      percentile(
+        outcomes.map(({ dueAt, sentAt }) => sentAt - dueAt),
+        0.99,
+      ) ?? 0,
+  }
+}
+
+function percentile(values: number[], share: number): number | null {
+  return values.sort((a, b) => a - b)[Math.floor(values.length * share)] ?? null
+}
+
+/** Clients that are later than this were short of CPU, and the servers probably too. */
+const maxLagMs = 50
+
+export function formatCell({ goodput, p50Ms, recoveryMs, recoverySeconds, lagMs }: Cell): string {
+  const p50 = p50Ms === null ? '-' : p50Ms.toFixed(0)
+  const recovered =
+    recoveryMs === null ? `>${recoverySeconds - 1}` : (recoveryMs / 1_000).toFixed(1)
+  const recovery = recoverySeconds === 0 ? '-' : recovered
+  return `${goodput.toFixed(2)} / ${p50} / ${recovery}${lagMs > maxLagMs ? ' !' : ''}`
+}
+
+/** The values of `names` that some cell has, in the order of `names`. */
+export function present<Key extends string>(
+  names: Record<Key, string>,
+  found: readonly Key[],
+): Key[] {
+  return (Object.keys(names) as Key[]).filter((key) => found.includes(key))
+}
+
+/** The cells of each page and route. */
+export function panelsOf(cells: readonly Cell[]) {
+  const routes = present(
+    routeNames,
+    cells.map(({ route }) => route),
+  )
+  return present(
+    pageNames,
+    cells.map(({ page }) => page),
+  ).map((page) =>
+    routes.map((route) => ({
+      title: `${pageNames[page]}, ${routeNames[route]}`,
+      cells: cells.filter((cell) => cell.page === page && cell.route === route),
+    })),
+  )
+}
+
+export function loadsOf(cells: readonly Cell[]): number[] {
+  return [...new Set(cells.map(({ load }) => load))].sort((a, b) => a - b)
+}
+
+export function formatTables(all: readonly Cell[]): string {
+  const panels = panelsOf(all)
+    .flat()
+    .filter(({ cells }) => cells.length > 0)
+  const tables = panels.map(({ title, cells }) => {
+    const loads = loadsOf(cells)
+    const rows = present(
+      serverNames,
+      cells.map(({ server }) => server),
+    ).map((server) => [
+      serverNames[server],
+      ...loads.map((load) => {
+        const cell = cells.find((each) => each.server === server && each.load === load)
+        return cell === undefined ? '' : formatCell(cell)
+      }),
+    ])
+    const lines = aligned(
+      [['offered load', ...loads.map((load) => `${load}x`)], ...rows],
+      () => false,
+    )
+    return `${title}: capacity ${cells[0]?.capacity.toFixed(1)} requests/s\n  ${lines.join('\n  ')}\n`
+  })
+  const legend = [
+    `goodput from ${settleSeconds} s on, as a share of the capacity / p50 of the served requests, ms /`,
+    'seconds after the spike until all new requests are served',
+  ]
+  if (all.some(({ lagMs }) => lagMs > maxLagMs)) {
+    legend.push(`!: the clients were more than ${maxLagMs} ms late, so the machine was too busy`)
+  }
+  return `${tables.join('\n')}\n${legend.join('\n')}`
+}

@@ -1,0 +1,88 @@
+/** The clients of the overload bench. They share the cores with the servers, so they parse little. */
+
+import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Outcome } from './figures.js'
+
+/** Clients hang up after this long. */
+export const clientTimeoutMs = 2_000
+
+const request = Buffer.from('GET /computes HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n')
+const buffer = Buffer.allocUnsafe(256 * 1024)
+
+/** One request on a new connection. Returns the head of a response with status 200, or undefined. */
+function get(port: number): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    let head: string | undefined
+    const callback = (length: number) => {
+      head ??= buffer.toString('latin1', 0, Math.min(length, 512))
+      return true
+    }
+    const socket = connect({ host: '127.0.0.1', port, onread: { buffer, callback } })
+    const finish = (result?: string) => {
+      clearTimeout(timer)
+      socket.destroy()
+      resolve(result)
+    }
+    const timer = setTimeout(finish, clientTimeoutMs)
+    socket.on('error', () => finish())
+    socket.on('end', () => finish(head?.startsWith('HTTP/1.1 200 ') ? head : undefined))
+    socket.write(request)
+  })
+}
+
+/** Sends a request at each of these times, in ms from now, whatever became of the earlier ones. */
+export async function offer(port: number, arrivals: readonly number[]): Promise<Outcome[]> {
+  const start = performance.now()
+  const elapsed = () => performance.now() - start
+  const outcomes: Promise<Outcome>[] = []
+  for (const dueAt of arrivals) {
+    if (dueAt - elapsed() >= 1) await sleep(dueAt - elapsed())
+    const sentAt = elapsed()
+    outcomes.push(
+      get(port).then((head) => ({ dueAt, sentAt, servedAt: head ? elapsed() : undefined })),
+    )
+  }
+  return Promise.all(outcomes)
+}
+
+/** Each client sends its next request when it has a response, until `onResponse` returns false. */
+async function closedLoop(
+  port: number,
+  clients: number,
+  onResponse: (head: string | undefined) => boolean,
+): Promise<void> {
+  const client = async () => {
+    for (let head = await get(port); onResponse(head); head = await get(port)) {
+      if (head === undefined) await sleep(50)
+    }
+  }
+  await Promise.all(Array.from({ length: clients }, client))
+}
+
+/** Lasts until each worker has served so many requests. @throws Error after a minute */
+export async function warmUp(port: number, workers: number, requestsEach: number): Promise<void> {
+  const served = new Map<string, number>()
+  const isWarm = () =>
+    [...served.values()].filter((count) => count >= requestsEach).length >= workers
+  const deadline = performance.now() + 60_000
+  await closedLoop(port, 2 * workers, (head) => {
+    const worker = /^x-worker: (\S+)/im.exec(head ?? '')?.[1]
+    if (worker !== undefined) served.set(worker, (served.get(worker) ?? 0) + 1)
+    return !isWarm() && performance.now() < deadline
+  })
+  if (!isWarm()) throw new Error(`not all ${workers} workers have served requests after a minute`)
+}
+
+/** Responses a second with enough clients to keep every worker busy. The first 2 s do not count. */
+export async function saturationRate(port: number, seconds: number): Promise<number> {
+  const from = performance.now() + 2_000
+  const to = from + 1_000 * seconds
+  let served = 0
+  await closedLoop(port, 12, (head) => {
+    const now = performance.now()
+    if (head !== undefined && now >= from && now < to) served++
+    return now < to
+  })
+  return served / seconds
+}

@@ -1,0 +1,14 @@
+/** The page in Fastify, with the two limits for the event loop that under-pressure's README shows. */
+
+import { listenOptions, page, requirePackage } from './page.mjs'
+
+const app = requirePackage('fastify')()
+await app.register(requirePackage('@fastify/under-pressure'), {
+  maxEventLoopDelay: 1_000,
+  maxEventLoopUtilization: 0.98,
+})
+app.get('/*', (request, reply) => {
+  reply.hijack()
+  page(request.raw, reply.raw)
+})
+await app.listen(listenOptions)

@@ -1,0 +1,42 @@
+/** The page of the overload bench, as a request handler: Next.js if NEXT_APP names its folder. */
+
+import { createRequire } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { threadId } from 'node:worker_threads'
+
+const { LISTEN_AT, NEXT_APP, PACKAGES } = process.env
+
+/** Loads a package that the bench has installed outside the project. */
+export const requirePackage = createRequire(`${PACKAGES}/`)
+
+export const listenOptions = /^\d+$/.test(LISTEN_AT)
+  ? { host: '127.0.0.1', port: Number(LISTEN_AT) }
+  : { path: LISTEN_AT }
+
+const neverNotified = new Int32Array(new SharedArrayBuffer(4))
+
+/**
+ * Two queries of 10 ms, each followed by 20 ms of rendering, so a process serves 25 a second. The
+ * rendering holds the event loop without using a core: several servers can be measured at once.
+ */
+async function synthetic(_request, response) {
+  for (let part = 0; part < 2; part++) {
+    await sleep(10)
+    Atomics.wait(neverNotified, 0, 0, 20)
+  }
+  response.end('done\n')
+}
+
+async function loadNext() {
+  const app = requirePackage('next')({ dir: NEXT_APP })
+  await app.prepare()
+  return app.getRequestHandler()
+}
+
+const render = NEXT_APP ? await loadNext() : synthetic
+
+export function page(request, response) {
+  // The warm-up lasts until every worker has answered.
+  response.setHeader('x-worker', `${process.pid}.${threadId}`)
+  return render(request, response)
+}

@@ -1,0 +1,125 @@
+/** Starts the servers of the overload bench: each with two workers and otherwise its defaults. */
+
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { freePort } from '../../harness/places.js'
+import { buildNext, installIn } from '../../programs/folder.js'
+import { startProxy } from '../proxies.js'
+import { beside, type Running, startCommand } from '../servers.js'
+import { packages, writeWatt } from '../unchanged.js'
+import type { OverloadArguments, Page, Route, Server } from './arguments.js'
+import { warmUp } from './load.js'
+
+const workers = 2
+
+/** A server that is warm, with nginx if its route has it. */
+export interface Target {
+  readonly port: number
+  /** Does not drain: a collapsed server has minutes of work left. */
+  kill(): Promise<void>
+}
+
+/** Installs third parties' packages outside the project, and returns their folder. */
+export function installPackages(): string {
+  return installIn(
+    'preforkd-overload',
+    JSON.stringify({
+      private: true,
+      // npm leaves out what needs a later Node.js, so another one must install again.
+      description: `for Node.js ${process.versions.node.split('.')[0]}`,
+      optionalDependencies: { ...packages, fastify: '5.12.8', '@fastify/under-pressure': '9.2.0' },
+    }),
+  )
+}
+
+/** Why a server cannot take part; undefined if it can. */
+export function whyNot(folder: string, server: Server, route: Route): string | undefined {
+  if (server === 'watt' && route === 'nginx-unix') return 'it listens only at ports'
+  const needs: Partial<Record<Server, string>> = {
+    pm2: 'pm2',
+    watt: 'wattpm',
+    fastify: '@fastify/under-pressure',
+  }
+  const name = needs[server]
+  if (name === undefined || existsSync(join(folder, 'node_modules', name))) return undefined
+  return `${name} could not be installed for Node.js ${process.version}`
+}
+
+export async function startTarget(
+  given: OverloadArguments,
+  folder: string,
+  { server, page, route }: { server: Server; page: Page; route: Route },
+): Promise<Target> {
+  if (page === 'next') buildNext(folder)
+  const own = mkdtempSync(join(folder, 'run-'))
+  const running: Running[] = []
+  const kill = async () => {
+    for (const each of running.splice(0)) await each.kill()
+    rmSync(own, { recursive: true, force: true })
+  }
+  try {
+    const address = route === 'nginx-unix' ? join(own, 'app.sock') : await freePort()
+    const env = {
+      LISTEN_AT: `${address}`,
+      PACKAGES: folder,
+      NEXT_APP: page === 'next' ? join(folder, 'next-app') : '',
+      NODE_ENV: 'production',
+      NEXT_TELEMETRY_DISABLED: '1',
+      PM2_DISABLE_VERSION_CHECK: 'true',
+      PM2_HOME: own,
+      XDG_RUNTIME_DIR: own,
+      TMPDIR: own,
+    }
+    const words = commandOf(given, server, { folder, own, address })
+    const app = await startCommand([process.execPath, ...words], env, async (started) => {
+      await started.listens(address)
+      return typeof address === 'number' ? address : 0
+    })
+    running.push(app)
+    const front = route === 'direct' ? app : await startProxy('nginx', [address])
+    if (front !== app) running.push(front)
+    await warmUp(front.port, workers, page === 'next' ? 30 : 5)
+    return { port: front.port, kill }
+  } catch (error) {
+    await kill()
+    throw error
+  }
+}
+
+function commandOf(
+  { dist, baseline = dist, flags }: OverloadArguments,
+  server: Server,
+  { folder, own, address }: { folder: string; own: string; address: number | string },
+): string[] {
+  const program = beside('./overload/served/listens.mjs')
+  const preforkd = (built: string) => [
+    join(built, 'cli/main.js'),
+    '--no-config',
+    '--kids',
+    `${workers}`,
+  ]
+  const cluster = (policy: string) => [beside('./served/cluster.mjs'), policy, `${workers}`]
+  switch (server) {
+    case 'preforkd':
+      return [...preforkd(dist), ...flags, program]
+    case 'baseline':
+      return [...preforkd(baseline), program]
+    case 'cluster-rr':
+      return [...cluster('rr'), program]
+    case 'cluster-none':
+      return [...cluster('none'), program]
+    case 'fastify':
+      return [...cluster('rr'), beside('./overload/served/fastify.mjs')]
+    case 'pm2':
+      return [
+        join(folder, 'node_modules/pm2/bin/pm2-runtime'),
+        'start',
+        program,
+        '-i',
+        `${workers}`,
+      ]
+    case 'watt':
+      writeWatt(own, program, Number(address), workers)
+      return [join(folder, 'node_modules/wattpm/bin/cli.js'), 'start', own]
+  }
+}
