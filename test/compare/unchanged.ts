@@ -17,6 +17,13 @@ export const packages = {
   ...{ next: '16.5.2', react: '19.3.1', 'react-dom': '19.3.1' },
 }
 
+/** Otherwise pm2 reports its version to its makers, at its first start and then daily. */
+export const noTelemetry = {
+  NEXT_TELEMETRY_DISABLED: '1',
+  PM2_DISCRETE_MODE: 'true',
+  PM2_DISABLE_VERSION_CHECK: 'true',
+}
+
 /** A contestant that is up. */
 export interface Up {
   readonly ports: readonly number[]
@@ -59,7 +66,7 @@ export function unchanged(given: Arguments): Readonly<Record<string, () => Promi
   const pm2 = () =>
     inFolder(async (PM2_HOME) => {
       const words = [node, bin('pm2/bin/pm2-runtime'), 'start', program, '-i', `${processes}`]
-      const server = await startProgram(() => words, { NODE_ENV, HOSTNAME, PM2_HOME })
+      const server = await startProgram(() => words, { ...noTelemetry, NODE_ENV, HOSTNAME, PM2_HOME })
       const env = { ...process.env, PM2_HOME }
       const reload = () => promisify(execFile)(node, [bin('pm2/bin/pm2'), 'reload', 'all'], { env })
       return { ...alone(server), reload }

@@ -6,7 +6,7 @@ import { freePort } from '../../harness/places.js'
 import { buildNext, installIn } from '../../programs/folder.js'
 import { startProxy } from '../proxies.js'
 import { beside, type Running, startCommand } from '../servers.js'
-import { packages, writeWatt } from '../unchanged.js'
+import { noTelemetry, packages, writeWatt } from '../unchanged.js'
 import type { OverloadArguments, Page, Route, Server } from './arguments.js'
 import { warmUp } from './load.js'
 
@@ -64,8 +64,7 @@ export async function startTarget(
       PACKAGES: folder,
       NEXT_APP: page === 'next' ? join(folder, 'next-app') : '',
       NODE_ENV: 'production',
-      NEXT_TELEMETRY_DISABLED: '1',
-      PM2_DISABLE_VERSION_CHECK: 'true',
+      ...noTelemetry,
       PM2_HOME: own,
       XDG_RUNTIME_DIR: own,
       TMPDIR: own,
