@@ -11,7 +11,7 @@ import {
 import { costOfAll } from '../../src/tools/herd/counters.js'
 import { portOf } from '../clients/tcp.js'
 import { freePort } from '../harness/places.js'
-import { until } from '../harness/processes.js'
+import { isAlive, killAll, until } from '../harness/processes.js'
 import { Started } from '../harness/started.js'
 import type { Arguments } from './arguments.js'
 import type { Contestant } from './contest.js'
@@ -23,7 +23,7 @@ export interface Running {
   /** Its kids, or the processes of the cluster. */
   kids(): number[]
   stop(): Promise<void>
-  /** Ends it and all that it has started at once. */
+  /** Ends it and its kids at once. */
   kill(): Promise<void>
 }
 
@@ -124,12 +124,10 @@ export async function startCommand(
     await ended.finally(() => started.killAll())
   }
   const kill = async () => {
-    // A supervisor may start another process while its others are killed.
-    const isGone = () => {
-      started.killAll()
-      return started.exit !== undefined && started.left().length === 0
-    }
-    await until(isGone, `${program} to end`, patience)
+    // The supervisor comes first, so that it replaces nobody.
+    const pids = started.exit === undefined ? [started.pid, ...started.kids] : []
+    killAll(pids)
+    await until(() => !pids.some(isAlive), `${program} to end`, patience)
   }
   try {
     return { port: await up(started), pid: started.pid, kids: () => started.kids, stop, kill }

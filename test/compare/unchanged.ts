@@ -66,7 +66,12 @@ export function unchanged(given: Arguments): Readonly<Record<string, () => Promi
   const pm2 = () =>
     inFolder(async (PM2_HOME) => {
       const words = [node, bin('pm2/bin/pm2-runtime'), 'start', program, '-i', `${processes}`]
-      const server = await startProgram(() => words, { ...noTelemetry, NODE_ENV, HOSTNAME, PM2_HOME })
+      const server = await startProgram(() => words, {
+        ...noTelemetry,
+        NODE_ENV,
+        HOSTNAME,
+        PM2_HOME,
+      })
       const env = { ...process.env, PM2_HOME }
       const reload = () => promisify(execFile)(node, [bin('pm2/bin/pm2'), 'reload', 'all'], { env })
       return { ...alone(server), reload }

@@ -60,7 +60,7 @@ export async function startTarget(
   try {
     const address = route === 'nginx-unix' ? join(own, 'app.sock') : await freePort()
     const env = {
-      LISTEN_AT: `${address}`,
+      ADDRESS: `${address}`,
       PACKAGES: folder,
       NEXT_APP: page === 'next' ? join(folder, 'next-app') : '',
       NODE_ENV: 'production',

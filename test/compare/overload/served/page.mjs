@@ -4,14 +4,14 @@ import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { threadId } from 'node:worker_threads'
 
-const { LISTEN_AT, NEXT_APP, PACKAGES } = process.env
+const { ADDRESS, NEXT_APP, PACKAGES } = process.env
 
 /** Loads a package that the bench has installed outside the project. */
 export const requirePackage = createRequire(`${PACKAGES}/`)
 
-export const listenOptions = /^\d+$/.test(LISTEN_AT)
-  ? { host: '127.0.0.1', port: Number(LISTEN_AT) }
-  : { path: LISTEN_AT }
+export const listenOptions = /^\d+$/.test(ADDRESS)
+  ? { host: '127.0.0.1', port: Number(ADDRESS) }
+  : { path: ADDRESS }
 
 const neverNotified = new Int32Array(new SharedArrayBuffer(4))
 
