@@ -12,6 +12,7 @@ import { Overloads } from '../../overload-log/in-parent.js'
 import type { Project } from '../project.js'
 import type { Collected } from './collected.js'
 import type { CrashReport } from './crashes.js'
+import type { EventLoopHistory, EventLoopReport } from './event-loops.js'
 import { findingsOf } from './findings.js'
 import { machineOf } from './machine.js'
 
@@ -134,7 +135,8 @@ function reportOf(collected: Collected) {
   }
 }
 
-function kidOf({ server, processes, requests }: Collected, kid: KidStatus, epoch: number) {
+function kidOf(collected: Collected, kid: KidStatus, epoch: number) {
+  const { server, processes, requests, eventLoops } = collected
   const { number } = kid
   const { rss = 0, cpu = 0, load = 0 } = processes.of(number) ?? {}
   const [hold] = holdsOf(server, number)
@@ -148,11 +150,17 @@ function kidOf({ server, processes, requests }: Collected, kid: KidStatus, epoch
     cpu,
     /** The part of one processor that it uses, from 0 to 1; more if it has several threads. */
     load: Math.round(1_000 * load) / 1_000,
+    ...eventLoopOf(eventLoops.get(number)),
     /** When it took the oldest connection that it has in a slot, in milliseconds since 1970; 0 if it has none. */
     oldest: hold === undefined ? 0 : Math.round(epoch + hold.since),
     /** Undefined if the kid serves no requests, or none that it knows of. */
     requests: requests.of(number),
   }
+}
+
+/** Missing while the kid starts, if it is not one of ours, and in the reports of older releases. */
+function eventLoopOf(history: EventLoopHistory | undefined): { eventLoop?: EventLoopReport } {
+  return history === undefined ? {} : { eventLoop: history.report }
 }
 
 /** Asks the kid, too. */
