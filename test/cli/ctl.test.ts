@@ -48,8 +48,9 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   t.match(await ctl(control, 'kid 1'), `messages: ${talk}\n`)
   t.match(await ctl(control, 'listeners'), /^listener .*\n127\.0\.0\.1:\d+ .* 2048 /)
   t.match(await ctl(control, 'options'), /\nslots +1 +default\n.*\nname +"c" +flag\n/s)
-  t.equal(await ctl(control, 'resize +1'), 'resized\n')
-  t.equal(await ctl(control, 'resize -1'), 'resized\n')
+  const named = `(server c, pid ${run.pid})\n`
+  t.equal(await ctl(control, 'resize +1'), `resized ${named}`)
+  t.equal(await ctl(control, 'resize -1'), `resized ${named}`)
   t.equal(await ctl(control, 'kid 99'), '1: there is no kid 99: it has gone, or never was')
   t.match(await ctl(control, 'resize'), /^1: by must be 1/)
   t.match(await ctl(control, 'kid'), /^2: say which kid by its number/)
@@ -72,10 +73,10 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   t.ok([unix, path].every(existsSync), 'the sockets stay with the parent that goes on')
   t.match(await ctl(control, 'status'), /; the last reload failed at .*: reload failed: /)
   writeFileSync(handler, good)
-  t.equal(await ctl(control, 'reload'), 'reloaded\n')
+  t.equal(await ctl(control, 'reload'), `reloaded ${named}`)
 
   const events = new Subscription(path)
-  t.equal(await ctl(control, 'upgrade'), 'the new parent is up\n')
+  t.equal(await ctl(control, 'upgrade'), `the new parent is up (server c, old pid ${run.pid})\n`)
   const { json: heir } = await ask(path, '/status')
   t.not(heir.pid, run.pid, 'the same socket leads to the new parent')
   t.match(heir, { phase: 'running', name: 'c' })
@@ -83,7 +84,7 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   await until(() => !isAlive(run.pid), 'the old parent to end')
   await events.ended
   t.ok(existsSync(path), 'the old parent has left the socket to the new one')
-  t.equal(await ctl(control, 'stop now'), 'stopped\n')
+  t.equal(await ctl(control, 'stop now'), `stopped (server c, pid ${heir.pid})\n`)
   await until(() => run.left().length === 0, 'the new parent to end')
   t.notOk(existsSync(path))
   t.match(await ctl(control, 'status'), /^3: no server has the control socket /)

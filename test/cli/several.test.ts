@@ -137,7 +137,8 @@ test('reload and stop without a name mean all servers of the file', async (t) =>
   ] as const) {
     const ctl = new Run(t, [command], how)
     t.equal(await ctl.end(t), 0)
-    t.same(ctl.stdout.trim().split('\n').sort(), [`api: ${said}`, `web: ${said}`])
+    const lines = ctl.stdout.trim().split('\n').sort()
+    t.match(lines, [`api: ${said} (server api, pid `, `web: ${said} (server web, pid `])
   }
   t.equal(await run.end(t), 0)
 })

@@ -3,7 +3,7 @@
 import { UsageError } from '../../../errors.js'
 import type { RollbackResult } from '../../../parent/server/reloads.js'
 import type { OptionReport, ServerReport } from '../report/report.js'
-import type { Control } from './ctl-client.js'
+import { type Control, RefusedError } from './ctl-client.js'
 import { saveHeap, saveProfile } from './ctl-inspect.js'
 import { browse, pageUrl } from './ctl-open.js'
 import { saveLoad } from './ctl-record.js'
@@ -135,7 +135,42 @@ function onlyWord({ args }: Job, allowed: string): boolean {
 /** Runs a command. @throws UsageError, NoServerError, RefusedError */
 export async function runNamed(name: string, job: Job): Promise<void> {
   checkCommand(name, job.args)
-  await runs[name](job)
+  if (job.json || changesNothing.has(name)) return runs[name](job)
+  // Asked first, because afterwards the server may be gone.
+  let suffix = ` (${await describeServer(job.control, name)})`
+  const write = (text: string): void => {
+    job.write(text.replace(/$/m, () => suffix))
+    suffix = ''
+  }
+  await runs[name]({ ...job, write })
+}
+
+/** Every other command names the server that it has changed, at the end of its first line. */
+const changesNothing: ReadonlySet<CommandName> = new Set([
+  'status',
+  'kids',
+  'kid',
+  'requests',
+  'stack',
+  'profile',
+  'heap',
+  'record',
+  'listeners',
+  'options',
+  'open',
+  'events',
+])
+
+async function describeServer(control: Control, command: CommandName): Promise<string> {
+  try {
+    const { name, url, pid } = await control.get<ServerReport>('/status')
+    const process = `${command === 'upgrade' ? 'old pid' : 'pid'} ${pid}`
+    return name || url ? `server ${name || url}, ${process}` : `server with ${process}`
+  } catch (error) {
+    // A server that cannot report may still obey.
+    if (error instanceof RefusedError) return `server at ${control.path}`
+    throw error
+  }
 }
 
 /** Throws UsageError if there is no such command, or if it takes fewer words. */

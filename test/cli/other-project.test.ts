@@ -1,0 +1,34 @@
+/** Commands that are typed in one project do not change the server of another. */
+
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
+import { printed, Run, serve } from '../harness/run.js'
+
+test("the only server is refused in another project's directory, unless it is named", async (t) => {
+  const root = shortDirectory(t)
+  chmodSync(root, 0o777)
+  // Root would see the servers of other tests, too.
+  const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}
+  const inProject = (path: string) => {
+    const cwd = join(root, path)
+    mkdirSync(cwd, { recursive: true })
+    writeFileSync(join(cwd, 'preforkd.config.json'), '{ "handler": "./handler.mjs" }')
+    writeFileSync(join(cwd, 'handler.mjs'), "export default (socket) => socket.end('shop')")
+    return { cwd, env: { XDG_RUNTIME_DIR: root }, ...user }
+  }
+  const shop = await serve(t, ['--name', 'shop'], inProject('shop/releases/1'))
+  const blog = inProject('blog')
+  for (const command of [['stop'], ['ctl', 'kill', '1']]) {
+    const refused = new Run(t, command, blog)
+    t.equal(await refused.end(t), 3)
+    t.match(refused.stderr, /^preforkd: no server of .*blog was found: the server shop belongs to /)
+  }
+  t.equal(await shop.ask(), 'shop')
+  t.match(await printed(t, ['status'], blog), /^server +shop/)
+  const named = `(server shop, pid ${shop.pid})\n`
+  t.equal(await printed(t, ['reload', '--name', 'shop'], blog), `reloaded ${named}`)
+  t.equal(await printed(t, ['stop'], inProject('shop/releases/2')), `stopped ${named}`)
+  t.equal(await shop.end(t), 0)
+})
