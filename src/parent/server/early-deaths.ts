@@ -105,20 +105,19 @@ function whyNotUp({ kid, end, output }: DeadKid, slow: string | undefined): stri
   if (end.spawnError !== undefined) {
     return `kid ${kid} could not be spawned: ${reasonOf(end.spawnError)}`
   }
-  const error = output?.lastError
-  if (slow !== undefined && error?.kind !== 'reported') {
-    return `kid ${kid} ${slow}${error?.kind === 'error' ? `; its last error: ${error.message}` : ''}`
+  const { kind, message } = output?.lastError ?? {}
+  if (slow !== undefined && kind !== 'reported') {
+    return `kid ${kid} ${slow}${kind === 'error' ? `; its last error: ${message}` : ''}`
   }
   const ended = `kid ${kid} ended ${describeEnd(end)} before it was up`
-  const lastLine = output?.recentLines.at(-1)
-  if (error === undefined) {
-    return `${ended}, and ${lastLine === undefined ? 'said nothing' : 'printed no error'}`
+  if (message === undefined) {
+    return `${ended}, and ${output?.recentLines.length ? 'printed no error' : 'said nothing'}`
   }
-  const [, library] = lostLibrary.exec(error.message) ?? []
+  const [, library] = lostLibrary.exec(message) ?? []
   if (library !== undefined) {
     return `${library} has gone, which this Node.js needs: restart the server`
   }
   // Whatever a kid has printed, a signal from outside is the reason.
-  const wasKilled = end.signal === 'SIGKILL' && error.kind !== 'reported'
-  return wasKilled ? `${ended}; it last printed: ${error.message}` : error.message
+  const wasKilled = end.signal === 'SIGKILL' && kind !== 'reported'
+  return wasKilled ? `${ended}; it last printed: ${message}` : message
 }
