@@ -5,6 +5,8 @@
 export const long = [
   // All states and interleavings, within bounds.
   'test/explore/further.test.ts',
+  // Traffic spikes, simulated and real.
+  'test/tools/simulate/overload.test.ts',
   // Keeps all cores busy.
   'test/kid/kernel/loop/delays.test.ts',
   // Waits for the timeout of lingering.

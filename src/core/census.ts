@@ -21,7 +21,7 @@ export interface OpenOrders {
 }
 
 /** Takes the census. It keeps its counts in variables, which costs half as much as fields of the result. */
-export function takeCensus({ kids, listeners }: State) {
+export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   const orders: OpenOrders[] = []
   for (const _ of listeners) orders.push({ out: 0, promised: 0, standing: 0 })
   // Kids that take orders now or later: all that are not leaving or killed.
@@ -64,7 +64,7 @@ export function takeCensus({ kids, listeners }: State) {
     const next = isBusy ? dueOf(kid) : kid.deadline
     if (next < due) due = next
     const isKept = kid.outgoing === ''
-    if (kid.oldAt < due && (isKept || isOnItsLast(kid))) due = kid.oldAt
+    if (kid.oldAt < due && (isKept || isOnItsLast(kid)) && !isNewestFirst) due = kid.oldAt
     if (stage === 'leaving') {
       leaving++
       continue

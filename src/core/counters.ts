@@ -15,6 +15,8 @@ export interface Counters {
   cut: number
   /** Connections that were closed without being served, because their clients had gone while they waited. */
   skipped: number
+  /** HTTP requests whose clients hung up before their response began. */
+  gaveUp: number
   /** Connections held by kids that died. */
   lost: number
   /** Those of `lost` that were parked: nothing was being done for their clients. */
@@ -56,6 +58,7 @@ export function newCounters(): Counters {
     done: 0,
     cut: 0,
     skipped: 0,
+    gaveUp: 0,
     lost: 0,
     lostIdle: 0,
     unanswered: 0,

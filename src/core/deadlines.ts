@@ -30,7 +30,9 @@ export function overdueKids({ kids, due }: State, now: number): KidNumber[] {
 /** Acts on everything that is due. Call this when the time has come. */
 export function expire(step: Step): void {
   const { state, now } = step
-  for (const kid of state.kids.values()) if (kid.oldAt <= now) replaceSoon(kid, 'maxAge')
+  for (const kid of state.kids.values()) {
+    if (kid.oldAt <= now && !state.isNewestFirst) replaceSoon(kid, 'maxAge')
+  }
   for (const kid of state.kids.values()) if (kid.stage !== 'killed') expireKid(step, kid)
 }
 
@@ -62,7 +64,9 @@ function expireKid(step: Step, kid: Kid): void {
   }
   if (order === undefined) return
   if (order.due <= now) {
-    const { answer, mayBlock } = patience
+    const { answer } = patience
+    // An order for the queue goes to a kid that is busy, perhaps with a request that blocks.
+    const mayBlock = patience.mayBlock || (order.isForQueue && kid.takesPings)
     if (!mayBlock || kid.answeredPing > order.at) {
       killKid(step, kid, 'accept timeout', `did not answer order ${order.seq} within ${answer} ms`)
       return

@@ -135,7 +135,10 @@ export type Effect = Action | News
 
 /** What the parent is to do. */
 export type Action =
-  /** `standing`: the kid is busy, and the order is for its next free slot. */
+  /**
+   * `standing`: the kid is busy, and the order is for its next free slot. `forQueue`: the order needs
+   * no slot, because the kid queues the requests.
+   */
   | {
       type: 'order'
       kid: KidNumber
@@ -143,6 +146,7 @@ export type Action =
       listener: ListenerNumber
       count: number
       standing: boolean
+      forQueue?: true
     }
   | { type: 'watch'; listener: ListenerNumber }
   | { type: 'unwatch'; listener: ListenerNumber }
@@ -157,6 +161,9 @@ export type Action =
   | { type: 'closing'; kid: KidNumber }
   /** A few responses are to end their connections, so that their clients reach other kids. */
   | { type: 'rebalance'; kid: KidNumber }
+  /** Clients are giving up, so the kid is to serve the newest request first; or that is over. */
+  | { type: 'lifo'; kid: KidNumber }
+  | { type: 'fifo'; kid: KidNumber }
   /** Others have had free slots while requests waited in this kid. */
   | { type: 'room'; kid: KidNumber }
   /** It is to end its parked connections: the server stops, or too many leaving kids hold nothing else. */
@@ -189,6 +196,8 @@ export type News =
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }
   | { type: 'overloadBegan'; held: HeldConnection[] }
   | { type: 'overloadEnded'; lasted: number }
+  /** Kids serve the newest request first from now on, or no longer. */
+  | { type: 'newestFirst'; on: boolean }
   | { type: 'listenerRests'; listener: ListenerNumber; code: string; kid?: KidNumber }
   /** A listener was changed. If there is a `code`, it could not be repaired, and the server should stop. */
   | ({ type: 'meddled' } & Meddled)

@@ -17,6 +17,12 @@ import { onStopped } from './kids/stopped.js'
 import { switchOver } from './kids/switching.js'
 import type { ListenerState } from './listeners/listener-record.js'
 import { onMeddled } from './listeners/meddling.js'
+import {
+  hasFoundNothing,
+  isQueuedInKids,
+  shareToQueues,
+  switchQueueOrder,
+} from './listeners/newest-first.js'
 import { hasAnyAt, onListens, onOpened, shutUnserved } from './listeners/program-places.js'
 import { newAttempt, rest, retryLater, unwatch } from './listeners/resting.js'
 import { shareOut } from './orders/choose.js'
@@ -102,7 +108,9 @@ const reactions: {
   crowded: endOldest,
   recycle({ state }, { kid: number, reason = 'asked' }) {
     const kid = state.kids.get(number)
-    if (kid !== undefined && !isGoing(kid) && !isFrozen(state)) replaceSoon(kid, reason)
+    if (kid === undefined || isGoing(kid) || isFrozen(state)) return
+    // A limit is checked again in a second. In an overload, a cold kid would make it worse.
+    if (reason === 'asked' || !state.isNewestFirst) replaceSoon(kid, reason)
   },
   kill(step, { kid: number }) {
     const kid = step.state.kids.get(number)
@@ -181,6 +189,7 @@ function hangUp(step: Step, kid: Kid): void {
 
 function turn(step: Step, depths: readonly number[]): void {
   const { state } = step
+  switchQueueOrder(step)
   if (step.now >= state.due) expire(step)
   if (state.settings.programsListen && state.phase === 'running') shutUnserved(step)
   if (state.phase === 'running') {
@@ -246,7 +255,9 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   }
   if (listener.retryAt <= now) newAttempt(listener)
   const leastKids = findings.lapsed ? listener.ordersAtOnce : 0
-  const shares = shareOut(step, listener, waiting, leastKids, state.settings.maxOrders - out)
+  const isQueued = isQueuedInKids(state, number)
+  const share = isQueued ? shareToQueues : shareOut
+  const shares = share(step, listener, waiting, leastKids, state.settings.maxOrders - out)
   findings.lapsed = false
   const part = Math.floor(waiting / staying)
   let unserved = waiting
@@ -257,13 +268,13 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
     const ahead = part > share ? aheadFor(state, kid, part, share + spare) : 0
     if (ahead > share) {
       spare -= ahead - share
-      giveOrder(step, kid, number, ahead, true)
+      giveOrder(step, kid, number, ahead, 'standing')
     } else {
       unserved -= share
-      giveOrder(step, kid, number, share)
+      giveOrder(step, kid, number, share, isQueued ? 'queue' : 'plain')
     }
   }
-  if (out === 0 && unserved === waiting && hasAnyAt(step, number)) {
+  if (out === 0 && unserved === waiting && (isQueued ? hasFoundNothing : hasAnyAt)(step, number)) {
     // Every kid that may be ordered has answered 0 in this attempt.
     retryLater(step, listener)
   }

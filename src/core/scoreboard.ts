@@ -84,6 +84,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       pressedAt: Number.NEGATIVE_INFINITY,
       pressed: false,
     },
+    /** Whether clients are giving up, so that requests are queued in kids. Belongs to newest-first.ts. */
+    isNewestFirst: false,
     /** The generations of kids. Belongs to generations.ts. */
     generations: {
       /** The generation of new kids, and the last number that was given to a generation. */

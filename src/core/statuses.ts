@@ -13,6 +13,7 @@ import { replaceSoon } from './kids/recycling.js'
 import { noteUp } from './kids/restart-budget.js'
 import { enter } from './kids/stages.js'
 import { classOfAcceptError, saysEmpty } from './listeners/accept-errors.js'
+import { onOverloadStatus } from './listeners/newest-first.js'
 import { newAttempt, rest } from './listeners/resting.js'
 import { endOrder, spendOrder } from './orders/orders.js'
 import { listenerOf } from './scoreboard.js'
@@ -45,7 +46,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       if (status.count > order.count) {
         return `said it accepted ${status.count} of the ${order.count} it was ordered`
       }
-      if (!canHold(kid, status.count)) {
+      if (!order.isForQueue && !canHold(kid, status.count)) {
         return `said it accepted ${status.count} with ${kid.held} of ${kid.slots} slots taken`
       }
       takeAnswer(step, kid, order, status.count, status.type === 'failed' ? status.code : undefined)
@@ -85,6 +86,11 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       }
       kid.waiting = status.count
       return undefined
+    case 'abandoned':
+    case 'overload':
+    case 'queues':
+    case 'queued':
+      return onOverloadStatus(step, kid, status)
     case 'label': {
       const hold = kid.holds.find(({ seq }) => seq === status.seq)
       if (hold === undefined) return `labelled order ${status.seq}, of which it holds nothing`
@@ -214,8 +220,12 @@ function takeAnswer(
     kid.emptyAnswers[order.listener] = 0
     kid.atFault = false
     if (faults.rest > 0 && kid.number >= faults.newFrom) noteUp(faults)
-    kid.taken += count
-    holdFor(step, kid, order.seq, count)
+    // These do not count for maxConnections, so that no kid is recycled in an overload.
+    if (order.isForQueue) kid.parked += count
+    else {
+      kid.taken += count
+      holdFor(step, kid, order.seq, count)
+    }
   } else {
     counters.empty++
     kid.isQuick = false
@@ -226,7 +236,9 @@ function takeAnswer(
       // A leaving kid has closed its listeners. If a resource was missing, or the client has withdrawn the connection, the answer
       // says nothing about the backlog.
       const isEmpty = code === undefined || saysEmpty(code)
-      if (isEmpty && kid.stage !== 'leaving') listener.findings.emptied.push(kid.number)
+      // Orders for queues are for more than waits, so one kid often leaves nothing for the next.
+      const isSuspect = isEmpty && kid.stage !== 'leaving' && !order.isForQueue
+      if (isSuspect) listener.findings.emptied.push(kid.number)
     }
   }
   if (kid.stage === 'leaving') return
@@ -243,7 +255,7 @@ function takeFailure(step: Step, kid: Kid, order: Order, code: string): void {
   if (concerned === 'system') rest(step, listener, code)
   else if (concerned === 'kid') {
     // One that stretches has many clients that would have to come back, and goes on for them.
-    if (kid.stretches) rest(step, listener, code)
+    if (kid.stretches || order.isForQueue) rest(step, listener, code)
     else tellToLeave(step, kid, `accept failed with ${code}`)
   } else if (code === 'EINVAL') {
     // Accept also fails like this if another kid has shut the listener down. The next turn reads the backlog and finds out.

@@ -3,9 +3,12 @@
 import { check, end, number } from './fields.js'
 import { MAX_COUNT, MAX_SEQ } from './limits.js'
 
-/** An order to accept up to `count` connections; `next`: for the next free slots of a kid that has said so in `idle`. */
+/**
+ * An order to accept up to `count` connections. `next`: for the next free slots of a kid that has
+ * said so in `idle`. `queue`: without slots, for a kid that has said `queues`; they begin parked.
+ */
 export interface OrderCommand {
-  type: 'accept' | 'next'
+  type: 'accept' | 'next' | 'queue'
   seq: number
   listener: number
   count: number
@@ -24,10 +27,11 @@ export interface OrderCommand {
  *   the programs that its handler has started, when it ends.
  * - `hurry`: the server stops, so a kid that leaves has `stopTimeout`, and not `leaveTimeout`. Only for our own kids.
  * - `closing`: the server will stop soon, so each response is to be the last of its connection. Only for our own kids.
+ * - `lifo`, `fifo`: clients are giving up, so serve the newest request first; or that is over.
  */
 const words = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
-  ...(['closing', 'hurry'] as const),
+  ...(['closing', 'hurry', 'lifo', 'fifo'] as const),
 ] as const
 
 /** What the parent tells a kid. */
@@ -35,16 +39,20 @@ export type Command = OrderCommand | { type: (typeof words)[number] }
 
 /** Parses a line from the parent, without its newline. A kid ignores what is `unknown`: it may be of a later version. */
 export function parseCommand(line: string): Command | { type: 'unknown' } {
-  const isNext = line.startsWith('next ')
-  if (isNext || line.startsWith('accept ')) {
-    const seq = number(line, isNext ? 5 : 7, MAX_SEQ)
+  const type = orderTypeOf(line)
+  if (type !== undefined) {
+    const seq = number(line, type.length + 1, MAX_SEQ)
     const listener = seq >= 0 ? number(line, end + 1, MAX_COUNT) : -1
     const count = listener >= 0 ? number(line, end + 1, MAX_COUNT) : -1
-    if (count >= 1 && end === line.length) {
-      return { type: isNext ? 'next' : 'accept', seq, listener, count }
-    }
+    if (count >= 1 && end === line.length) return { type, seq, listener, count }
   }
   return { type: words.find((word) => word === line) ?? 'unknown' }
+}
+
+function orderTypeOf(line: string): OrderCommand['type'] | undefined {
+  if (line.startsWith('accept ')) return 'accept'
+  if (line.startsWith('next ')) return 'next'
+  return line.startsWith('queue ') ? 'queue' : undefined
 }
 
 /** The line of a command. Throws InternalError for a number that no line may have. */

@@ -58,6 +58,8 @@ const addedLater = {
   overload: 'graceful',
   maxKids: 1,
   hasClients: true,
+  // No value: such a parent knows none of the lines about an overload.
+  queueOrder: undefined,
 } as const
 
 /** What parents of November 2026 wrote in another way. */

@@ -9,6 +9,9 @@ import { MAX_COUNT, MAX_LINE, MAX_SEQ } from './limits.js'
  */
 export type Abilities = { readonly [Word in (typeof abilityWords)[number]]?: boolean }
 
+/** Whether a kid's clients give up in a standing queue. `grow`: they do, and there is CPU for more kids. */
+export type OverloadLevel = (typeof overloadLevels)[number]
+
 /** What a kid tells the parent. */
 export type Status =
   | ({ type: 'idle'; slots: number } & Abilities)
@@ -30,10 +33,15 @@ export type Status =
   | { type: 'reported'; count: number }
   | { type: 'pong' }
   | { type: 'primary' }
+  | { type: 'abandoned'; count: number }
+  | { type: 'overload'; level: OverloadLevel }
+  | { type: 'queues'; listener: number }
+  | { type: 'queued'; count: number }
 
 const ERRNO = /^E[A-Z0-9]{1,15}$/
 /** What may follow the slots in `idle`: some of these words, in this order. */
 const abilityWords = ['next', 'clients', 'pings', 'more'] as const
+const overloadLevels = ['off', 'on', 'grow'] as const
 
 function refuse(line: string, expected: string): string {
   return `${quoteLine(line)} is not ${expected}`
@@ -52,7 +60,7 @@ export function parseStatus(line: string): Status | string {
   if (line.startsWith('resume ')) return parseChange(line, 'resume', 1, 1)
   if (line.startsWith('waiting ')) return parseCount(line, 'waiting', 0)
   if (line.startsWith('cut ')) return parseChange(line, 'cut', 0, 1)
-  if (line.startsWith('skip ')) return parseChange(line, 'skip', 1, 1)
+  if (line.startsWith('skip ')) return parseChange(line, 'skip', 0, 1)
   if (line.startsWith('label ')) return parseText(line, 'label')
   if (line.startsWith('idle ')) {
     const slots = number(line, 5, MAX_COUNT)
@@ -85,6 +93,17 @@ export function parseStatus(line: string): Status | string {
   }
   if (line.startsWith('client ')) return parseText(line, 'client')
   if (line.startsWith('reported ')) return parseCount(line, 'reported', 0)
+  if (line.startsWith('queued ')) return parseCount(line, 'queued', 0)
+  if (line.startsWith('abandoned ')) return parseCount(line, 'abandoned', 1)
+  if (line.startsWith('overload ')) {
+    const level = overloadLevels.find((word) => word === line.slice(9))
+    return level ? { type: 'overload', level } : refuse(line, '"overload" with off, on or grow')
+  }
+  if (line.startsWith('queues ')) {
+    const listener = number(line, 7, MAX_COUNT)
+    if (listener >= 0 && end === line.length) return { type: 'queues', listener }
+    return refuse(line, '"queues LISTENER"')
+  }
   if (line === 'pong') return { type: 'pong' }
   if (line === 'primary') return { type: 'primary' }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
@@ -107,7 +126,7 @@ function parseChange(line: string, type: Change, leastSeq: 0 | 1, least: 0 | 1):
 /** Parses `WORD N`. */
 function parseCount(
   line: string,
-  type: 'waiting' | 'ended' | 'reported',
+  type: 'waiting' | 'ended' | 'reported' | 'queued' | 'abandoned',
   least: 0 | 1,
 ): Status | string {
   const count = number(line, type.length + 1, MAX_COUNT)
@@ -133,6 +152,7 @@ function parseText(line: string, type: 'label' | 'client'): Status | string {
  * - `park`, `resume`: connections wait for their next request, without a slot; or are at work again.
  * - `detach`: connections live on without a slot, until `ended`.
  * - `primary`: the program of preforkd's own kid forks others, and serves nobody itself.
+ * - `abandoned`, `overload`, `queues`, `queued`: see core/listeners/newest-first.ts.
  */
 export function formatStatus(status: Status): string {
   switch (status.type) {
@@ -152,9 +172,15 @@ export function formatStatus(status: Status): string {
     }
     case 'waiting':
     case 'reported':
+    case 'queued':
       return `${status.type} ${check(status.count, 0, MAX_COUNT)}\n`
     case 'ended':
-      return `ended ${check(status.count, 1, MAX_COUNT)}\n`
+    case 'abandoned':
+      return `${status.type} ${check(status.count, 1, MAX_COUNT)}\n`
+    case 'overload':
+      return `overload ${status.level}\n`
+    case 'queues':
+      return `queues ${check(status.listener, 0, MAX_COUNT)}\n`
     case 'idle': {
       const able = abilityWords.filter((word) => status[word] === true)
       return `${['idle', check(status.slots, 1, MAX_COUNT), ...able].join(' ')}\n`

@@ -13,6 +13,7 @@ import { settingsWith } from './scene.js'
 const never = Number.POSITIVE_INFINITY
 
 const order: Order = {
+  isForQueue: false,
   seq: 1,
   listener: 0,
   count: 1,

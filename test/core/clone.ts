@@ -13,6 +13,7 @@ export function cloneState(state: State): State {
       order: kid.order && { ...kid.order },
       ping: kid.ping && { ...kid.ping },
       reporting: kid.reporting && { ...kid.reporting },
+      queuesAt: [...kid.queuesAt],
       emptyAnswers: [...kid.emptyAnswers],
       acceptedThen: [...kid.acceptedThen],
       emptyAttempt: [...kid.emptyAttempt],

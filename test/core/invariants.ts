@@ -82,11 +82,11 @@ export function kidFaults(kid: Kid): string[] {
   expect(stretches || kid.held <= slots, () => 'has slots for what it holds')
   expect(kid.waiting <= kid.parked, () => 'has requests waiting of parked connections only')
   expect(
-    order === undefined || order.excused || stretches || kid.held < slots,
+    order === undefined || order.excused || order.isForQueue || stretches || kid.held < slots,
     () => 'is excused for an order that finds it full',
   )
   expect(
-    kid.taken + (order?.count ?? 0) <= kid.takesAtMost,
+    kid.taken + (order?.isForQueue === false ? order.count : 0) <= kid.takesAtMost,
     () => 'is never ordered more than it may take',
   )
   expect((stage === 'pending') <= (slots === 0), () => 'is pending until it says its slots')
@@ -178,7 +178,17 @@ export function stepFaults(
   }
   const ordered = new Set<number>()
   for (const effect of effects) {
-    if (effect.type === 'order') {
+    if (effect.type === 'order' && effect.forQueue) {
+      const queued = [...after.kids.values()].map(
+        ({ queued, order }) => queued + (order?.isForQueue ? order.count : 0),
+      )
+      expect(after.isNewestFirst, () => 'orders for queues go out only while clients give up')
+      expect(before.kids.get(effect.kid)?.order === undefined, () => 'a kid has one order')
+      expect(
+        queued.reduce((sum, count) => sum + count) <= after.settings.backlog,
+        () => 'all queues together stay within the backlog',
+      )
+    } else if (effect.type === 'order') {
       const { standing } = effect
       expect(event.type === 'turn', () => 'orders go out in a turn')
       const was = doing(before, effect.kid)
@@ -302,7 +312,7 @@ function turnFaults(
         order?.listener === number && order.late && before.kids.get(kid)?.order?.late === false,
     )
     const isDue = was?.findings.lapsed === true || lapsed
-    if (sent.length > 0 && !isDue && promised > depth) {
+    if (sent.length > 0 && !isDue && promised > depth && !after.isNewestFirst) {
       faults.push(`listener ${number} has promised ${promised} of ${depth}`)
     }
     const ahead = effects.some(
@@ -317,7 +327,15 @@ function turnFaults(
     const waits = Math.min(depth, listener.toServe) > 0
     const asked = was !== undefined && wantsDepth(before, number, now) && now >= was.restUntil
     const rests = listener.retryAt > now && listener.retryAt !== never
-    if (waits && asked && listener.open && idle > 0 && out === 0 && !rests) {
+    if (
+      waits &&
+      asked &&
+      listener.open &&
+      idle > 0 &&
+      out === 0 &&
+      !rests &&
+      !after.isNewestFirst
+    ) {
       faults.push(`listener ${number} starves while a kid is idle`)
     }
   })

@@ -15,17 +15,16 @@ export function isLawful(kid: Kid, status: Status): boolean {
       return !isReady
     case 'accepted':
     case 'failed':
-      return (
-        isUp && kid.order?.seq === status.seq && status.count <= Math.min(kid.order.count, free)
-      )
+      if (!isUp || kid.order?.seq !== status.seq) return false
+      return status.count <= Math.min(kid.order.count, kid.order.isForQueue ? status.count : free)
     case 'done':
+    case 'skip':
     case 'cut':
       return isUp && status.count <= (status.seq === 0 ? kid.parked : holds(status.seq))
     case 'resume':
       return isUp && status.count <= Math.min(kid.parked, free)
     case 'waiting':
       return isUp && status.count <= kid.parked
-    case 'skip':
     case 'park':
     case 'detach':
       return isUp && status.count <= holds(status.seq)
@@ -38,6 +37,12 @@ export function isLawful(kid: Kid, status: Status): boolean {
       return isUp && kid.reporting !== undefined
     case 'pong':
       return isUp && kid.takesPings && kid.ping !== undefined
+    case 'abandoned':
+    case 'overload':
+    case 'queued':
+      return isUp
+    case 'queues':
+      return isUp && status.listener < kid.emptyAnswers.length
     case 'label':
       return isUp && holds(status.seq) > 0
     case 'primary':

@@ -260,6 +260,10 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return false
   }
 
+  idleTime(): number {
+    return 0
+  }
+
   coreWait(): number {
     return 0
   }

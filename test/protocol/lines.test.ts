@@ -146,7 +146,11 @@ const bad: Readonly<Record<string, readonly string[]>> = {
   ],
   'is not "done SEQ N" with N at least 1': ['done 1 0', 'done 1', 'done x 1', 'done 1 1 '],
   'is not "cut SEQ N" with N at least 1': ['cut 1 0', 'cut 0 0', 'cut 1', 'cut  1 1', 'cut 1 1 1'],
-  'is not "skip SEQ N" with SEQ and N at least 1': ['skip 0 1', 'skip 1 0', 'skip 1 65536'],
+  'is not "skip SEQ N" with N at least 1': ['skip 0 0', 'skip 1 0', 'skip 1 65536'],
+  'is not "abandoned N" with N at least 1': ['abandoned 0', 'abandoned 65536', 'abandoned x'],
+  'is not "queued N"': ['queued -1', 'queued 65536', 'queued 1 '],
+  'is not "queues LISTENER"': ['queues x', 'queues 65536', 'queues 0 1'],
+  'is not "overload" with off, on or grow': ['overload ', 'overload ON', 'overload on '],
   'is not "park SEQ N" with SEQ and N at least 1': ['park 0 1', 'park 1 0', 'park 1', 'park -1 1'],
   'is not "resume SEQ N" with SEQ and N at least 1': [
     'resume 0 1',

@@ -99,6 +99,6 @@ export function endParked({ effects }: Step, kid: Kid, reason: 'stop' | 'too man
 }
 
 function onlyParked(kid: Kid): boolean {
-  const works = kid.held > 0 || kid.detached > 0 || kid.order !== undefined || kid.waiting > 0
+  const works = kid.held + kid.detached + kid.waiting + kid.queued > 0 || kid.order !== undefined
   return kid.stage === 'leaving' && kid.parked > 0 && !works && !kid.toldUnpark
 }

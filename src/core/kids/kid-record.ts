@@ -1,5 +1,6 @@
 /** The parent's record of one kid: its state, its connections and its order. Made when the kid is spawned. */
 
+import type { OverloadLevel } from '../../protocol/statuses.js'
 import type { KillReason } from '../events.js'
 import type { KidNumber, ListenerNumber } from '../numbers.js'
 import type { CoreSettings } from '../settings.js'
@@ -19,6 +20,8 @@ export interface Order {
   due: number
   /** The order is for the next free slots, and promises nothing: see standing-orders.ts. */
   readonly isStanding: boolean
+  /** The order needs no slots, and its connections begin parked: see newest-first.ts. */
+  readonly isForQueue: boolean
   /** The order was not answered within lateAfter, so its listener no longer waits for the answer. */
   late: boolean
   /** Parked connections have taken the kid's last slot since the order. An empty answer is then no fault. */
@@ -108,6 +111,12 @@ export function newKid(
     /** Connections that wait for their next request, without a slot; and requests that wait for a slot. */
     parked: 0,
     waiting: 0,
+    /** Whether its clients give up, and how many requests wait in its queue: see newest-first.ts. */
+    overload: 'off' as OverloadLevel,
+    queued: 0,
+    /** How many listeners it had when it was told `lifo`, and for which it has said `queues`. */
+    lifoSentFor: undefined as number | undefined,
+    queuesAt: [] as ListenerNumber[],
     /** How many notices of pressure or room the kid was sent since it last said anything. */
     unheard: 0,
     /** When the kid was last told that other kids have room, and whether it was told to end its parked connections. */

@@ -121,10 +121,12 @@ export function buryKid(step: Step, kid: Kid): void {
   counters.unanswered += unanswered
   const lost = kid.held + kid.parked + kid.detached
   counters.lost += lost
-  counters.lostIdle += kid.parked
+  // A request that waits in the queue is on a parked connection, but its client is not idle.
+  const idle = Math.max(0, kid.parked - kid.queued)
+  counters.lostIdle += idle
   if (lost + unanswered > 0) {
     const label = kid.holds.map((hold) => hold.label).find((text) => text !== '') ?? ''
-    effects.push({ type: 'lost', kid: kid.number, lost, idle: kid.parked, unanswered, label })
+    effects.push({ type: 'lost', kid: kid.number, lost, idle, unanswered, label })
   }
   state.kids.delete(kid.number)
   effects.push({ type: 'gone', kid: kid.number, early })

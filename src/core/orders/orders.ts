@@ -23,12 +23,13 @@ export function giveOrder(
   kid: Kid,
   listener: ListenerNumber,
   count: number,
-  standing = false,
+  kind: 'plain' | 'standing' | 'queue' = 'plain',
 ): void {
+  const [standing, isForQueue] = [kind === 'standing', kind === 'queue']
   const { numbers, counters } = step.state
   const isBusy = isFull(kid)
   const seq = numbers.nextSeq++
-  const rest = { isStanding: standing, late: false, excused: standing }
+  const rest = { isStanding: standing, isForQueue, late: false, excused: standing }
   const order = { seq, listener, count, at: never, due: never, ...rest }
   if (!standing || !isBusy || kid.stretches) awaitAnswer(order, kid, step.now)
   kid.order = order
@@ -37,7 +38,8 @@ export function giveOrder(
   counters.orders++
   if (standing) counters.standing++
   step.census = undefined
-  step.effects.push({ type: 'order', kid: kid.number, seq, listener, count, standing })
+  const effect = { type: 'order', kid: kid.number, seq, listener, count, standing } as const
+  step.effects.push(isForQueue ? { ...effect, forQueue: true } : effect)
 }
 
 /** Parked connections have filled the slots of a kid again. */
@@ -100,5 +102,6 @@ export function unansweredOf(state: State, listener: ListenerNumber): number {
 
 /** How many connections a kid may have accepted without having said so. It answers before it has more than its slots. */
 export function unansweredBy({ order, slots }: Kid): number {
-  return order === undefined ? 0 : Math.min(order.count, slots)
+  if (order === undefined) return 0
+  return order.isForQueue ? order.count : Math.min(order.count, slots)
 }

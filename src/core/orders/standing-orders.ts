@@ -29,9 +29,11 @@ export const QUICK = 5
  * There are none:
  *   - in the classic round, where every order is waited for;
  *   - if connections may be shed: the parent must know then how many kids have taken from the backlog;
+ *   - while kids serve the newest request first, which keeps their slots taken;
  *   - once the server stops or is parked. There is no recall, but `leave` makes a standing order void.
  */
-function mayStand({ phase, settings }: State): boolean {
+function mayStand({ phase, settings, isNewestFirst }: State): boolean {
+  if (isNewestFirst) return false
   const { standingOrders, maxOrders, overload, shedAfter } = settings
   const sheds = overload === 'abrupt' || shedAfter !== Number.POSITIVE_INFINITY
   return standingOrders === 'on' && maxOrders > 1 && !sheds && phase === 'running'
@@ -70,7 +72,7 @@ export function orderAhead(step: Step, unserved: readonly number[]): void {
       const count = countFor(kid, Math.floor((unserved[number] ?? 0) / staying), left[number] ?? 0)
       if (count <= 0) continue
       left[number] = (left[number] ?? 0) - count
-      giveOrder(step, kid, number, count, true)
+      giveOrder(step, kid, number, count, 'standing')
       break
     }
   }

@@ -10,6 +10,7 @@ import { compareLoad } from '../kids/load.js'
 import { replaceSoon } from '../kids/recycling.js'
 import { firstRest } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
+import { mayGrowForQueues, queuedInKids } from '../listeners/newest-first.js'
 import { noteOverload, shedBurst, waitedTooLong } from '../listeners/overload.js'
 import { type State, wantsDepth } from '../scoreboard.js'
 import type { CoreSettings } from '../settings.js'
@@ -34,6 +35,16 @@ export function sizeAndShed(
   // Requests that wait in their kids cannot be ordered. But another kid helps them.
   let waiting = asked
   for (const left of unserved) waiting += left
+  const queued = step.state.isNewestFirst ? queuedInKids(step.state) : 0
+  if (queued > 0) {
+    // Kids have free slots and take orders, but requests wait for their event loops. The pool grows
+    // by one kid at a time, because each may use up the CPU that is left.
+    pool.excess = 0
+    sizePool(step, depths, Number(mayGrowForQueues(step.state)))
+    noteOverload(step, { full: true, hopeless: true })
+    if (settings.shedAfter !== never) shed(step, depths, unserved, waiting)
+    return
+  }
   // While a kid is idle or about to answer, it may soon take the rest.
   const isPatient = idle + ordered + stretching > 0
   if (isPatient) waiting = 0
@@ -225,6 +236,7 @@ function shrink(step: Step, kept: KeptKids): void {
     letOneGo(step)
     endReload(step)
   }
+  if (step.state.isNewestFirst) return
   if (wantsFewer(settings, kept, pool.lull, step.now - kept.idleSince)) {
     const kid = coldest(step.state)
     // Do not retire a kid with detached connections merely because it is idle.

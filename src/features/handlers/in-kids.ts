@@ -35,7 +35,8 @@ async function serveModule(kid: OwnKid, { path, protocol }: ServesModule): Promi
     tcpKeepAlive,
   } as const
   const serve = (fd: number, kid: Kid) => new SocketConnection(fd, kid, handling, server)
-  return { serve, end, hooks: module }
+  const { httpAt } = spoken
+  return { serve, end, hooks: module, ...(httpAt && { httpAt }) }
 }
 
 /** For plain connections the module decides. */

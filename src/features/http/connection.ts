@@ -8,7 +8,7 @@ import type { Kid } from '../../kid/kernel/handler/handler.js'
 import { Abandoned, whenOver } from './abandoned.js'
 import { afterReading } from './after-reading.js'
 import { causeOfThis } from './causes.js'
-import { faultOf, isWhole, removeOffer } from './heads.js'
+import { faultOf, isSafeMethod, isWhole, removeOffer } from './heads.js'
 import { type HttpLimits, keptForProxies } from './limits/limits.js'
 import { Progress } from './limits/progress.js'
 import { SendLimit } from './limits/send-limit.js'
@@ -16,6 +16,7 @@ import { clientHasGone, type Note, type Notes } from './notes.js'
 import type { Proxies } from './proxies.js'
 import { refuseBusy, timeoutError } from './refusals.js'
 import { answer } from './requests.js'
+import { RequestWait } from './wait.js'
 
 /** A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a connection. */
 export const connectionOfSocket = Symbol('preforkd.connection')
@@ -29,6 +30,9 @@ export function connectionOf(
 ): HttpConnection | undefined {
   return socket?.[connectionOfSocket]
 }
+
+/** A client that closes this soon after an unsafe request never meant to read the response. */
+const beaconClosesWithinMs = 200
 
 /** What all connections of a server share. */
 export interface Shared {
@@ -46,6 +50,8 @@ export class HttpConnection extends Progress implements Work {
   readonly kid: Kid
   state: Work['state'] = 'over'
   timer: NodeJS.Timeout | undefined
+  /** Set if the latest requests have to wait for a slot, or had to. */
+  wait: RequestWait | undefined
   readonly #shared: Shared
   readonly #cause = causeOfThis()
   readonly #slot: Slot | undefined
@@ -76,6 +82,15 @@ export class HttpConnection extends Progress implements Work {
     if (this.#slot === undefined) return
     this.#slot.isAtWork = this.#isAtWork
     this.#slot.worksOn = this.#isAtWork
+  }
+
+  /** Whether all requests that have no response yet are safe. An offer of another protocol is. */
+  get isSafe(): boolean {
+    return [...(this.#open ?? [])].every(({ req }) => isSafeMethod(req.method))
+  }
+
+  get hasResponse(): boolean {
+    return this.phase !== 'busy' || this.#latest?.headersSent !== false
   }
 
   /** Whether the last response was announced. */
@@ -109,9 +124,16 @@ export class HttpConnection extends Progress implements Work {
     this.#shared.proxies.delete(this)
     if (this.state === 'waits') return
     const { clientHasEnded = true } = this.socket
+    if (clientHasEnded && this.#hasClientGivenUp) this.#slot?.countAbandoned?.(this)
     const isTold = !clientHasEnded || this.#slot?.tellsOfEnd === true
     const left = [...(this.#open ?? [])].filter(({ writableEnded }) => !writableEnded)
     this.#abandoned = left.map((each) => new Abandoned(each, isTold || each.destroyed))
+  }
+
+  /** Asked when the client has closed. A beacon closes right after its POST, and expects nothing. */
+  get #hasClientGivenUp(): boolean {
+    if (this.hasResponse) return false
+    return this.isSafe || this.phaseAge(performance.now()) > beaconClosesWithinMs
   }
 
   /**
@@ -142,6 +164,8 @@ export class HttpConnection extends Progress implements Work {
       return
     }
     this.hasCome(now)
+    if (this.state === 'over') this.wait = undefined
+    this.#slot?.checkClient?.(this, now)
     if (this.isKept === undefined && response.shouldKeepAlive) {
       const isNear = this.#slot?.isNear === true
       this.isKept = isNear && this.#shared.limits.isUsual
@@ -175,10 +199,22 @@ export class HttpConnection extends Progress implements Work {
     if (this.state !== 'waits') return
     // It will be called when another request ends. It must not see the AsyncLocalStorage of that request.
     this.#waiting[this.#waiting.length - 1] = AsyncResource.bind(give)
+    if (this.#waiting.length > 1) return
+    this.wait = new RequestWait(this.socket, {
+      isComplete: () => this.#latest?.req.complete !== false,
+      hasResponse: () => this.hasResponse,
+      // If only a part of the first request has come, nothing is left to run.
+      runsWithoutClient: () => {
+        const [first] = this.#open ?? []
+        const isCut = first?.req.complete === false
+        return !isCut && this.#slot?.clientClosed?.(this) === true
+      },
+    })
   }
 
   /** There is a slot. */
   begin(): void {
+    this.wait?.end()
     for (let give = this.#waiting.shift(); give !== undefined; give = this.#waiting.shift()) give()
     const now = performance.now()
     if (this.#now !== undefined) this.#now = now
@@ -306,6 +342,7 @@ export class HttpConnection extends Progress implements Work {
    */
   refuse(hasSlot: boolean): boolean {
     this.#waiting.length = 0
+    this.wait?.end()
     const [response] = this.#open ?? []
     // In another protocol only the app can speak. An offer of one has no response.
     const isApps = hasSlot && (this.phase !== 'busy' || response === undefined)
@@ -347,6 +384,8 @@ export class HttpConnection extends Progress implements Work {
       }
       this.#sending?.look()
     }
+    // The client is not to blame while its request waits.
+    if (this.state === 'waits') super.forgive(beat)
     // The rest of the request may have come after the response.
     this.#settle(now)
     // All that the app has attached to its last request would live as long as the connection.

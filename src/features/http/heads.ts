@@ -37,6 +37,11 @@ export function isWhole(request: IncomingMessage): boolean {
   return true
 }
 
+/** Whether a request has no effect but its response (RFC 9110, 9.2.1). */
+export function isSafeMethod(method: string | undefined): boolean {
+  return method === 'GET' || method === 'HEAD' || method === 'OPTIONS'
+}
+
 /** Names and values in turn, without what belongs to an offer. */
 export function withoutOffer(rawHeaders: readonly string[]): string[] {
   const rest: string[] = []

@@ -6,7 +6,7 @@ import { givenLimit } from '../../options/request-limits.js'
 import { httpLimits } from './limits/limits.js'
 import { whoSeeServers } from './notes.js'
 import { prepareHttp } from './server/http-service.js'
-import { protocolsOf } from './server/kinds.js'
+import { httpKindOf, protocolsOf } from './server/kinds.js'
 
 export function attach({ inheritance }: OwnKid): KidFeature {
   const { settings } = inheritance
@@ -22,7 +22,11 @@ export function attach({ inheritance }: OwnKid): KidFeature {
       const service = await prepareHttp(module, path, limits)
       await service.ready()
       for (const see of whoSeeServers) see(service.server, true)
-      return { ...service, protocols: protocolsOf(service.server) }
+      return {
+        ...service,
+        protocols: protocolsOf(service.server),
+        httpAt: (listener) => httpKindOf(service.server, listener, settings),
+      }
     },
   }
 }

@@ -1,6 +1,6 @@
 /** One HTTP/2 connection of a kid: which streams it has, when it needs a slot, and how its client hears that it ends. */
 
-import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { type Slot, slotOf } from '../../kid/kernel/contract.js'
 import type { Kid } from '../../kid/kernel/handler/handler.js'
@@ -60,13 +60,13 @@ export class Http2Connection {
   /** A request has come. `give` gives it to the app, now or once there is a slot. */
   take(
     stream: ServerHttp2Stream & { [kidOfSocket]?: Kid },
-    path: string | undefined,
+    headers: IncomingHttpHeaders,
     give: () => void,
   ): void {
     // The `socket` of a request shows what its stream has, once the session has ended.
     stream[kidOfSocket] = this.#kid
     const over = () => this.#served.delete(request)
-    const request = new Http2Request(stream, path, this.#slot, this.#limits, over)
+    const request = new Http2Request(stream, headers, this.#slot, this.#limits, over)
     this.#requests.add(request)
     this.#served.add(request)
     stream.once('close', () => {

@@ -2,11 +2,12 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import type { ServerResponse } from 'node:http'
-import type { ServerHttp2Stream } from 'node:http2'
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { Slot, Work } from '../../kid/kernel/contract.js'
 import { begunAfter } from '../../kid/kernel/handler/request-time.js'
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 import { Abandoned, whenOver } from './abandoned.js'
+import { isSafeMethod } from './heads.js'
 import type { HttpLimits } from './limits/limits.js'
 import { SendLimit } from './limits/send-limit.js'
 import { clientHasGone, type Notes } from './notes.js'
@@ -14,6 +15,8 @@ import { kidOf } from './requests.js'
 
 /** The code for a stream that ends in the middle of its response (RFC 9113, 7). */
 const internalError = 2
+/** The code by which a client says that it no longer needs a response. */
+const cancel = 8
 
 /** The service by which clients of gRPC hear that a server ends. Its answer never does, and they must hear at once. */
 const watchesHealth = '/grpc.health.v1.Health/Watch'
@@ -39,6 +42,7 @@ export function noteResponse(response: ServerResponse, notes: Notes): void {
 export class Http2Request implements Work {
   state: Work['state'] = 'over'
   timer: Work['timer']
+  readonly isSafe: boolean
   readonly #stream: ServerHttp2Stream & Carrier
   readonly #path: string | undefined
   readonly #slot: Slot | undefined
@@ -57,13 +61,14 @@ export class Http2Request implements Work {
   /** `over` is called when the request needs no slot any more. */
   constructor(
     stream: ServerHttp2Stream,
-    path: string | undefined,
+    headers: IncomingHttpHeaders,
     slot: Slot | undefined,
     limits: HttpLimits,
     over: () => void,
   ) {
     this.#stream = stream
-    this.#path = path
+    this.#path = headers[':path']
+    this.isSafe = isSafeMethod(headers[':method'])
     this.#slot = slot
     this.#over = over
     this.#limits = limits
@@ -112,6 +117,9 @@ export class Http2Request implements Work {
 
   /** The stream closes before the app has ended its response. Nobody has been told of the end yet. */
   readonly #abandon = (): void => {
+    const stream = this.#stream
+    const isByClient = stream.rstCode === cancel || stream.session?.destroyed !== false
+    if (isByClient && !stream.headersSent) this.#slot?.countAbandoned?.(this)
     const response = this.#stream[responseOfStream]
     // The app has not got it, or uses the stream itself.
     if (response === undefined) return
@@ -162,7 +170,7 @@ export class Http2Request implements Work {
     this.#since = begunAfter(this.#since, this.#came, now, leastRate)
     this.#came = 0
     // The app has not read what has already come. So the delay is the app's, not the client's.
-    if (stream.readableLength > 0) this.#since += beat
+    if (stream.readableLength > 0 || this.state === 'waits') this.#since += beat
     else if (now - this.#since >= requestTimeout && stream.state.remoteClose === 0)
       this.#answer(408)
   }

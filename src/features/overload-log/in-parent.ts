@@ -9,7 +9,7 @@ import type { Parent } from '../../parent/loop/parent.js'
 import { attachToServers, type Preforker } from '../../parent/server/preforker.js'
 import { withDoing } from '../../parent/server/status.js'
 import { Timings } from '../timings/in-parent.js'
-import { overloadLine, overloadOverLine } from './overload-lines.js'
+import { givingUpLine, overloadLine, overloadOverLine } from './overload-lines.js'
 import { type Spell, spellAfter } from './spell.js'
 
 /** How many different texts are counted. Clients choose them. */
@@ -19,7 +19,9 @@ export class Overloads implements Attached {
   readonly #server: Preforker
   #spell: Spell | undefined
   /** What was counted when the spell began. */
-  #before = { shed: 0, waits: [] as readonly number[] }
+  #before = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
+  /** Whether the log has said in this spell that clients are giving up. */
+  #hasLoggedGivingUp = false
   /** The oldest connections when connections were last seen to wait. */
   #oldest: readonly HeldConnection[] = []
   /** How often kids were seen at what they do, while connections waited. */
@@ -35,7 +37,7 @@ export class Overloads implements Attached {
   }
 
   hear(news: ToldEffect): void {
-    if (news.type === 'overloadBegan') this.look()
+    if (news.type === 'overloadBegan' || news.type === 'newestFirst') this.look()
   }
 
   look(): void {
@@ -48,7 +50,8 @@ export class Overloads implements Attached {
     const before = this.#spell
     if (before === undefined) {
       if (since === undefined) return
-      this.#before = { shed: counters.shed, waits: this.#allWaits() }
+      this.#before = { shed: counters.shed, gaveUp: counters.gaveUp, waits: this.#allWaits() }
+      this.#hasLoggedGivingUp = false
       this.#seen.clear()
     }
     const waits = overload.began !== undefined
@@ -58,9 +61,14 @@ export class Overloads implements Attached {
     }
     const last = waits && state.phase === 'running' ? now : overload.lastSeen
     const reported = since === undefined ? undefined : { since, last }
-    this.#spell = spellAfter(before, { reported, sheds: counters.shed > this.#before.shed }, now)
+    const sheds = counters.shed > this.#before.shed || state.isNewestFirst
+    this.#spell = spellAfter(before, { reported, sheds }, now)
     if (this.#spell?.isTold && !before?.isTold) {
       this.#server.announcer.write(overloadLine(this.#oldest))
+    }
+    if (this.#spell !== undefined && state.isNewestFirst && !this.#hasLoggedGivingUp) {
+      this.#hasLoggedGivingUp = true
+      this.#server.announcer.write(givingUpLine)
     }
     if (this.#spell === undefined && before?.isTold) this.#sumUp(before)
   }
@@ -95,8 +103,9 @@ export class Overloads implements Attached {
 
   #sumUp({ since, last }: Spell): void {
     const waits = this.#allWaits().map((count, at) => count - (this.#before.waits[at] ?? 0))
+    const gaveUp = (this.#server.parent?.state.counters.gaveUp ?? 0) - this.#before.gaveUp
     this.#server.announcer.write(
-      overloadOverLine({ lasted: last - since, waits, seen: this.#seen }),
+      overloadOverLine({ lasted: last - since, waits, seen: this.#seen, gaveUp }),
     )
   }
 }

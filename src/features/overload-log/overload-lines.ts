@@ -14,6 +14,13 @@ export function overloadLine(held: readonly HeldConnection[]): LogLine {
   return ['warn', { oldest }, text]
 }
 
+/** Says, once in an overload, that it has become so bad that requests are reordered. */
+export const givingUpLine: LogLine = [
+  'warn',
+  {},
+  'overload goes on: clients are giving up, so the newest requests are served first',
+]
+
 /** What an overload was. */
 export interface PastOverload {
   /** In milliseconds. */
@@ -22,6 +29,8 @@ export interface PastOverload {
   readonly waits: readonly number[]
   /** How often kids were seen at what they did for their clients. */
   readonly seen: ReadonlyMap<string, number>
+  /** How many requests were abandoned by their clients. */
+  readonly gaveUp?: number
 }
 
 /** A shorter time in the backlog, in milliseconds, is that of every connection. */
@@ -31,7 +40,7 @@ const mostNamed = 3
 const leastShare = 0.1
 
 /** Sums up an overload that is over. */
-export function overloadOverLine({ lasted, waits, seen }: PastOverload): LogLine {
+export function overloadOverLine({ lasted, waits, seen, gaveUp = 0 }: PastOverload): LogLine {
   const ofThem = longer(waits, leastWait)
   const waited = sum(ofThem)
   const p99 = percentile(0.99, ofThem)
@@ -45,8 +54,13 @@ export function overloadOverLine({ lasted, waits, seen }: PastOverload): LogLine
     .slice(0, mostNamed)
   const parts = doing.map(({ text, share }) => `${Math.round(100 * share)} % on ${text}`)
   const spent = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
-  const fields = { lasted: Math.round(lasted), waited, p99, doing }
-  return ['warn', fields, `overload is over, after ${fields.lasted} ms${whoWaited}${spent}`]
+  const abandoned = gaveUp === 0 ? '' : `; clients gave up on ${gaveUp} of their requests`
+  const fields = { lasted: Math.round(lasted), waited, p99, doing, ...(gaveUp > 0 && { gaveUp }) }
+  return [
+    'warn',
+    fields,
+    `overload is over, after ${fields.lasted} ms${whoWaited}${abandoned}${spent}`,
+  ]
 }
 
 function sum(numbers: readonly number[]): number {

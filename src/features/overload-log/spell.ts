@@ -16,7 +16,7 @@ export interface Spell {
 interface OverloadSeen {
   /** The overload that the core reports: when it began, and when connections were last seen to wait. Undefined if there is none. */
   readonly reported: { readonly since: number; readonly last: number } | undefined
-  /** Whether clients were turned away since the spell began. They have noticed, however short it was. */
+  /** Whether clients were turned away since the spell began, or are giving up. They have noticed, however short it was. */
   readonly sheds: boolean
 }
 

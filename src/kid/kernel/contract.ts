@@ -43,12 +43,24 @@ export interface Held {
 /** Takes over an accepted descriptor. The returned connection owns it. */
 export type Serve = (fd: number, kid: Kid) => Held
 
+/** Whether the clients of a listener speak HTTP, and whether they encrypt it. */
+export type HttpKind = 'plain' | 'tls' | undefined
+
 /** A piece of work that needs a slot, such as a request. A connection may ask for it again once it has ended. */
 export class Work {
   /** Belongs to the slot. */
   state: 'waits' | 'runs' | 'over' = 'over'
   /** Belongs to the slot: limits how long the work may wait, or may have its slot. */
   timer: object | undefined
+  /** Belongs to the slot: the client has hung up before it was served, and that was counted. */
+  declare isAbandoned?: boolean
+  /**
+   * For an HTTP request that waits: whether it has no effect but its response, as GET has. Undefined
+   * for other work, which is never reordered or skipped in an overload.
+   */
+  declare readonly isSafe?: boolean
+  /** For a request that has a connection to itself: whether its response has begun. */
+  declare readonly hasResponse?: boolean
   /** Called when the work has a slot. */
   readonly begin: () => void
   /**
@@ -73,6 +85,16 @@ export interface Slot {
   readonly isDetached: boolean
   /** The client has gone before its request was answered. */
   clientGone(): void
+  /**
+   * For HTTP, so that the kid notices an overload; older kids have none of the three.
+   * - `checkClient`: a request has been read. Its client may have given up while it waited.
+   * - `countAbandoned`: the client has hung up before its response began.
+   * - `clientClosed`: the client of a whole request that waits has closed its side. Returns true if
+   *   the request will run all the same. The app must not notice the end before that.
+   */
+  checkClient?(work: Work, now: number): void
+  countAbandoned?(work: Work): void
+  clientClosed?(work: Work): boolean
   /** Set by the protocol, if requests come one after another: whether the app works for this connection. */
   isAtWork: (() => boolean) | undefined
   /**

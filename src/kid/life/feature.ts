@@ -1,8 +1,13 @@
 /** What a feature can do in a kid. The kernel calls these functions, and knows nothing else of features. */
 
 import type { Server } from 'node:http'
-import type { Serve } from '../kernel/contract.js'
-import type { Handler, HandlerModule, LoadedModule } from '../kernel/handler/handler.js'
+import type { HttpKind, Serve } from '../kernel/contract.js'
+import type {
+  Handler,
+  HandlerModule,
+  KidListener,
+  LoadedModule,
+} from '../kernel/handler/handler.js'
 
 export interface KidFeature {
   /** Serves the connections, in place of a handler module. */
@@ -28,6 +33,7 @@ export interface Spoken {
   readonly end?: () => Promise<void>
   /** Those that it speaks with clients of TLS, if it does not leave that to them. */
   readonly protocols?: string[]
+  readonly httpAt?: Serving['httpAt']
   /** The server of an app. */
   readonly server?: Server
 }
@@ -40,6 +46,8 @@ type Hooks = {
 /** What serves the connections, and what to await before the first connection and after the last. */
 export interface Serving {
   readonly serve: Serve
+  /** Whether the clients of a listener speak HTTP. Only their requests are reordered in an overload. */
+  readonly httpAt?: (listener: KidListener) => HttpKind
   /** What else a module exports. */
   readonly hooks?: Hooks
   /** The kid is up. Returns whether it takes connections. */

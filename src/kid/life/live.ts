@@ -80,6 +80,7 @@ async function serve(kid: OwnKid): Promise<void> {
   kid.service = service
   kid.loop.commands.ref()
   kid.connections.serve = service.serve
+  if (service.httpAt !== undefined) kid.loop.overload.httpAt = service.httpAt
   for (const feature of features) feature.loaded?.()
   await service.hooks?.preload?.(handle)
   for (const feature of features) await feature.warm?.(service)

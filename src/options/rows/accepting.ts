@@ -58,7 +58,7 @@ export const acceptingRows = {
     usually: 'no limit',
     meaning:
       'How many orders to accept may be open at once for a listener; 1 is the classic round.',
-    readers: ['core'],
+    readers: ['core', 'kid'],
     excludedBy: [notOfServers],
   },
   lateAfter: {
@@ -81,6 +81,14 @@ export const acceptingRows = {
     kind: choice(['graceful', 'abrupt']),
     default: 'graceful',
     meaning: 'If every slot is taken, let connections wait (graceful) or close them (abrupt).',
+    readers: ['core', 'kid'],
+    excludedBy: [notOfServers],
+  },
+  queueOrder: {
+    kind: choice(['adaptive', 'fifo']),
+    default: 'adaptive',
+    meaning:
+      'In graceful overload, serve the newest HTTP request first while clients are giving up (adaptive), or always the oldest (fifo).',
     readers: ['core', 'kid'],
     excludedBy: [notOfServers],
   },

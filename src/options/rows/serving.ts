@@ -113,7 +113,7 @@ export const servingRows = {
     // The value of gunicorn.
     default: 2048,
     meaning: 'How many connections may wait at a listener; the kernel limits this to somaxconn.',
-    readers: ['parent'],
+    readers: ['parent', 'core'],
     change: 'restart',
   },
 } satisfies Rows

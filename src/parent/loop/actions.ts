@@ -94,8 +94,8 @@ export class Actions {
   /** All other effects are only reported. */
   readonly #deeds: Deeds = {
     order: (order) => {
-      const { kid, seq, listener, count, standing } = order
-      const type = standing ? 'next' : 'accept'
+      const { kid, seq, listener, count, standing, forQueue } = order
+      const type = standing ? 'next' : forQueue ? 'queue' : 'accept'
       if (this.#send(kid, { type, seq, listener, count })) this.#on.news(order)
     },
     watch: ({ listener }) => this.#watches[listener]?.start(),
@@ -105,6 +105,8 @@ export class Actions {
     ping: (command) => this.#question(command.kid, command),
     report: (command) => this.#question(command.kid, command),
     pressure: (command) => void this.#send(command.kid, command),
+    lifo: (command) => void this.#send(command.kid, command),
+    fifo: (command) => void this.#send(command.kid, command),
     room: (command) => void this.#send(command.kid, command),
     rebalance: () => {},
     closing: (command) => void this.#send(command.kid, command),

@@ -45,6 +45,9 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   order: { event: 'order' },
   done: { event: 'done' },
   skip: { event: 'skip' },
+  newestFirst: {
+    log: ({ on }) => ['debug', { on }, `kids serve the ${on ? 'newest' : 'oldest'} request first`],
+  },
   cut: { event: 'cut', act: ({ count }, { cut }) => cut.add(count) },
   shed: { event: 'shed', act: ({ count }, { shed }) => shed.add(count) },
   up: {

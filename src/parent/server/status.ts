@@ -38,7 +38,7 @@ export interface KidStatus {
   readonly slots: number
   /** Connections that are kept alive without a slot. */
   readonly parked: number
-  /** Parked connections with a request that waits for a slot. */
+  /** Requests that wait in the kid: for a slot, or in its queue while clients are giving up. */
   readonly waiting: number
   /** Detached connections: they live on without a slot. */
   readonly detached: number
@@ -101,6 +101,8 @@ export interface ServerStatus {
   readonly counters: StatusCounters
   /** For how many milliseconds, in all, connections have waited while no slot was free. */
   readonly overloadedFor: number
+  /** Whether clients are giving up, so that kids serve the newest request first. */
+  readonly newestFirst: boolean
 }
 
 /** Reads the status of a server, or that of one that has not started. @internal */
@@ -124,7 +126,7 @@ export function readStatus(
     held: kid.held,
     slots: kid.slots,
     parked: kid.parked,
-    waiting: kid.waiting,
+    waiting: kid.waiting + kid.queued,
     detached: kid.detached,
     served: kid.served,
     since: Math.round(epoch + kid.since),
@@ -152,6 +154,7 @@ export function readStatus(
       logDropped,
     },
     overloadedFor: Math.round(timeOverloaded(state, now)),
+    newestFirst: state.isNewestFirst,
   }
 }
 
@@ -164,7 +167,8 @@ export function shownStates(kids: Iterable<Kid>): ServerStatus['states'] {
 
 function shownState(kid: Kid): ShownState {
   const state = stateOf(kid)
-  return state === 'booked' ? 'busy' : state
+  // A kid with a queue may have free slots, but no time for them.
+  return state === 'booked' || (state === 'idle' && kid.queued > 0) ? 'busy' : state
 }
 
 /** The record of one kid for the log: its pid, its age in milliseconds, its connections, its label and what it was doing. @internal */
@@ -213,4 +217,5 @@ const unstarted: ServerStatus = {
   listeners: [],
   counters: { ...newCounters(), kills: {}, held: 0, logDropped: 0 },
   overloadedFor: 0,
+  newestFirst: false,
 }

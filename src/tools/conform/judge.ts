@@ -57,7 +57,7 @@ export class Judge {
   /** The kid was given an order, `standing` or not. The trial chooses the order's number. */
   ordered(seq: number, listener: ListenerNumber, count: number, standing = false): void {
     this.state.numbers.nextSeq = seq
-    giveOrder(this.#step(), this.#kid, listener, count, standing)
+    giveOrder(this.#step(), this.#kid, listener, count, standing ? 'standing' : 'plain')
   }
 
   /** The kid was asked what its detached connections are doing. */

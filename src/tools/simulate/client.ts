@@ -37,6 +37,8 @@ export interface Client {
   readonly requests: Request[]
   /** It has ended its connection while it waited. */
   isGone: boolean
+  /** What serves it, once a kid has accepted it. */
+  visit?: { readonly kid: object; onClientEnd(): void }
   /** When it has last sent something, or will have. */
   saidAt: number
 }

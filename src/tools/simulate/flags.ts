@@ -19,7 +19,7 @@ export const simulateDefaults = { clients: '50000', kidStarts: '60ms', seed: '1'
 
 /** The options of a server that change what is simulated. */
 export const simulatedOptions: readonly OptionName[] = textNames.filter((name) => {
-  return name === 'protocol' || name === 'backlog' || rowOf(name).readers.includes('core')
+  return name === 'protocol' || rowOf(name).readers.includes('core')
 })
 
 // biome-ignore format: one a line
@@ -28,6 +28,7 @@ const flags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--service <PARTS>', "What a request costs its kid, as in '3ms cpu + 20ms wait'."],
   ['--block <PART:TIME>', 'Some requests block their kid, as in 10%:50ms.'],
   ['--from <FILE>', 'Instead of these three: requests that were recorded.'],
+  ['--timeout <TIME>', 'Clients hang up after this time. The result then includes goodput.'],
   ['--cores <N>', 'Of the machine (default: as many as this one has).'],
   ['--hosts <N>', 'How many such machines there are behind a balancer (default: 1).'],
   ['--balance <HOW>', `What the balancer does: ${balances.join(', ')} (default: round-robin).`],

@@ -2,6 +2,7 @@
 
 import type { Ages } from '../../kid/kernel/loop/resting.js'
 import type { Watching, World } from '../../kid/kernel/loop/world.js'
+import type { ConnectionEnd } from '../../system/descriptors.js'
 import { negated } from '../../system/errno.js'
 import type { Client } from './client.js'
 import { later, Pipe } from './pipe.js'
@@ -30,6 +31,8 @@ export interface Kernel {
   skipped(client: Client): void
   /** For how many milliseconds in all a kid has waited for a core. */
   coreWait(kid: number): number
+  /** For how many milliseconds in all a kid has had nothing to do. */
+  idleTime(kid: number): number
 }
 
 export class Timer {
@@ -159,6 +162,18 @@ export class KidWorld implements World {
 
   clientIsGone(fd: number): boolean {
     return this.clients.get(fd)?.isGone === true
+  }
+
+  pollEnd(fd: number): ConnectionEnd {
+    return this.clientIsGone(fd) ? 'ended' : 'open'
+  }
+
+  hasUnreadBytes(fd: number): boolean {
+    return (this.clients.get(fd)?.requests.length ?? 0) > 0
+  }
+
+  idleTime(): number {
+    return this.#kernel.idleTime(this.#number)
   }
 
   agesOf(fd: number): Ages {

@@ -2,7 +2,7 @@
 
 import type { CoreSettings } from '../../core/settings.js'
 import { newKeeping } from '../../features/http/keeping.js'
-import type { Book, Event } from '../../kid/kernel/book/records.js'
+import type { Book, Ended, Event } from '../../kid/kernel/book/records.js'
 import type { Held } from '../../kid/kernel/contract.js'
 import type { Kid as Handle } from '../../kid/kernel/handler/handler.js'
 import type { Connection } from '../../kid/kernel/loop/connection.js'
@@ -27,6 +27,9 @@ function settingsOf(core: CoreSettings, own: Partial<KidSettings>): KidSettings 
   const given = (time: number) => (time === never ? undefined : time)
   const settings: Partial<KidSettings> = {
     ...{ slots, maxKids, given: [], skipGone: 'on', maxParked: never },
+    queueOrder: core.queueOrder,
+    overload: core.overload,
+    maxOrders: given(core.maxOrders),
     serves: { kind: 'handler', path: '', protocol: pressure ? 'http' : 'tcp' },
     blocking: inTurn ? 'on' : 'off',
     connectionTimeout: kidEndsConnections ? given(connectionTimeout) : undefined,
@@ -50,10 +53,10 @@ export interface Protocol {
 
 /** Tells of the connections whose end the parent will hear. */
 class ObservedLoop extends Loop {
-  onOver: ((connection: Connection, how: 'done' | 'cut') => void) | undefined
+  onOver: ((connection: Connection, how: Ended['type']) => void) | undefined
 
   override feed(event: Event): void {
-    if (event.type === 'over' && event.how !== 'skip') {
+    if (event.type === 'over' && (event.connection as Connection).held !== undefined) {
       this.onOver?.(event.connection as Connection, event.how)
     }
     super.feed(event)
@@ -124,6 +127,7 @@ export class Kid {
     }
     this.shell = new Connections(parts as HandleParts, this.loop, this.#detached, end)
     this.shell.serve = (fd, handle) => protocol.serve(this, fd, handle)
+    if (core.pressure && !core.inTurn) this.loop.overload.httpAt = () => 'plain'
     this.loop.commands.start()
   }
 

@@ -34,6 +34,8 @@ export abstract class Process {
   /** When it last had nothing to do, and how much later it goes on because of that. */
   sleptAt = 0
   wakesLater = 0
+  /** For how many milliseconds it has slept in all, without the present sleep. */
+  slept = 0
   /** How long it has had its core while others waited. */
   ran = 0
   /** Since when it waits for a core, and how long it has waited before, in milliseconds. */
@@ -63,6 +65,7 @@ export class Machine {
   /** A process has something to do. */
   stir(process: Process): void {
     if (process.doing !== 'sleeps') return
+    process.slept += this.#clock.now - process.sleptAt
     process.wakesLater = coldAfter(this.#clock.now - process.sleptAt)
     this.#wait(process)
   }

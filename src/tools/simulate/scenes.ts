@@ -4,6 +4,7 @@ import { availableParallelism } from 'node:os'
 import { readConfiguration } from '../../cli/configuration.js'
 import { flagName } from '../../cli/flag-names.js'
 import { UsageError } from '../../errors.js'
+import { parseDuration } from '../../options/durations.js'
 import { nearest } from '../../options/nearest.js'
 import { poolSize } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
@@ -26,6 +27,7 @@ const loadNames = ['rate', 'service', 'block'] as const
 const comparable = [
   ...loadNames,
   'from',
+  'timeout',
   'cores',
   'hosts',
   'balance',
@@ -73,6 +75,8 @@ export async function sceneOf(texts: Texts, cwd: string): Promise<Scene> {
       `--kid-starts must be a time like 60ms, not ${JSON.stringify(texts.kidStarts)}`,
     )
   }
+  const timeout =
+    texts.timeout === undefined ? undefined : parseDuration(texts.timeout, '--timeout')
   const options = await optionsOf(texts, cwd)
   const { serves, backlog, fixed, given } = options
   if (serves.kind === 'server') {
@@ -84,7 +88,7 @@ export async function sceneOf(texts: Texts, cwd: string): Promise<Scene> {
   const pool = fixed ? options : { ...options, ...poolSize(sizes, cores) }
   const isHttp = serves.kind === 'app' || (serves.kind === 'handler' && serves.protocol === 'http')
   const settings = { ...settingsOf(pool, []), depthKnown: [true], pressure: isHttp }
-  return { settings, load, cores, backlog, kidStarts, hosts, balance: balanceOf(texts) }
+  return { settings, load, cores, backlog, kidStarts, hosts, balance: balanceOf(texts), timeout }
 }
 
 export function hostsOf(texts: Texts): number {

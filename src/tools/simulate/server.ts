@@ -111,6 +111,17 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     return client
   }
 
+  /** A client gives up, wherever its connection is. */
+  hangUp(client: Client): void {
+    client.isGone = true
+    const { visit } = client
+    if (visit === undefined) return
+    this.later(visit.kid as Kid, 0, () => {
+      visit.onClientEnd()
+      return tick
+    })
+  }
+
   /** How many connections wait in all. */
   get waiting(): number {
     return this.backlogs.reduce((sum, { length }) => sum + length, 0)
@@ -221,6 +232,10 @@ export class Server implements KidKernel, ParentKernel, AroundService {
 
   coreWait(number: number): number {
     return this.#processOf(number)?.coreWait(this.now) ?? 0
+  }
+
+  idleTime(number: number): number {
+    return this.#processOf(number)?.slept ?? 0
   }
 
   #processOf(number: number): KidProcess | undefined {

@@ -85,8 +85,8 @@ export class Visit implements Held {
   since: number
   endedAtWork = false
   endedAt = 0
+  readonly kid: Kid
   readonly #service: Service
-  readonly #kid: Kid
   readonly #fd: number
   readonly #handle: Handle
   readonly #slot: Slot
@@ -99,16 +99,19 @@ export class Visit implements Held {
   readonly #asked = new Set<Request>()
   /** How many requests the app works for. */
   #begun = 0
+  /** The work of its latest request. */
+  #work: Work | undefined
   /** Its client is to come again, since other kids have room. */
   #isLast = false
 
   constructor(service: Service, kid: Kid, fd: number, handle: Handle) {
     this.#service = service
-    this.#kid = kid
+    this.kid = kid
     this.#fd = fd
     this.#handle = handle
     this.#slot = slotOf(handle) as Slot
     this.guest = kid.world.clients.get(fd) as Client
+    this.guest.visit = this
     this.client = `client ${this.guest.number}`
     this.since = service.around.now
   }
@@ -135,8 +138,8 @@ export class Visit implements Held {
     const isAtWork = () => this.#begun > 0
     slot.isAtWork = isAtWork
     slot.worksOn = isAtWork
-    slot.onUnpark(this.#kid.unpark)
-    slot.onCrowd(this.#kid.makeRoom)
+    slot.onUnpark(this.kid.unpark)
+    slot.onCrowd(this.kid.makeRoom)
     // A kept connection needs no slot until its client has sent a request.
     slot.end()
     this.#await()
@@ -150,8 +153,8 @@ export class Visit implements Held {
     this.destroyed = true
     this.endedAtWork = this.#begun > 0
     this.endedAt = around.now
-    this.#kid.world.clients.delete(this.#fd)
-    if (this.#kid.detached.delete(this)) around.left(guest)
+    this.kid.world.clients.delete(this.#fd)
+    if (this.kid.detached.delete(this)) around.left(guest)
     this.#events?.closed()
     const [next, ...others] = guest.isGone ? [] : [...this.#asked, ...guest.requests]
     if (next !== undefined) around.connect(guest.listener, [{ ...next, after: 0 }, ...others])
@@ -161,6 +164,15 @@ export class Visit implements Held {
     if (!this.guest.isGone) return
     this.#events?.clientGone()
     this.destroy()
+  }
+
+  /** The kid reads that the client has closed the connection. The app finishes what it has begun. */
+  onClientEnd(): void {
+    const work = this.#work
+    if (this.destroyed) return
+    if (work?.state === 'waits' && this.#slot.clientClosed?.(work)) return
+    if (work?.state === 'runs') this.#slot.countAbandoned?.(work)
+    this.look()
   }
 
   /** The next request of a kept connection comes, and others with it. */
@@ -185,9 +197,14 @@ export class Visit implements Held {
       () => this.#serve(request, work),
       (hasSlot) => this.#refuse(request, hasSlot),
     )
-    around.later(this.#kid, request.after, () => {
+    // The simulated requests are GET requests.
+    Object.assign(work, { isSafe: true, hasResponse: false })
+    around.later(this.kid, request.after, () => {
       this.bytesRead++
-      if (!this.destroyed) this.#slot.ask(work)
+      if (this.destroyed) return tick
+      this.#work = work
+      this.#slot.checkClient?.(work, around.now)
+      this.#slot.ask(work)
       return tick
     })
   }
@@ -200,7 +217,7 @@ export class Visit implements Held {
     if (hasSlot) this.destroy()
     else {
       // What is written then is sent in a moment.
-      service.around.later(this.#kid, 1, () => {
+      service.around.later(this.kid, 1, () => {
         this.destroy()
         return tick
       })
@@ -218,7 +235,7 @@ export class Visit implements Held {
       this.#isLast = this.#shouldMove()
     }
     if (parts.length === 0) {
-      if (this.#service.settings.inTurn) this.#kid.world.spent += inCall
+      if (this.#service.settings.inTurn) this.kid.world.spent += inCall
       this.#answer(request, work)
       return
     }
@@ -226,13 +243,13 @@ export class Visit implements Held {
       around.place.begins(request as Request)
       return this.#perform(request as Request, work, 0)
     }
-    around.next(this.#kid, begin, false)
+    around.next(this.kid, begin, false)
   }
 
   /** As with HTTP, for a proxy near by. */
   #shouldMove(): boolean {
     const { now } = this.#service.around
-    const { connections, keeping } = this.#kid
+    const { connections, keeping } = this.kid
     const hasWaited = this.isAnswered && (this.#slot.waitedAt?.(now) ?? 0) > 0
     const idle = () => [...connections].filter(({ held }) => (held as Visit).isIdle).length
     return endsWith(keeping, { now, hasWaited, idle, kids: this.#slot.mostKids ?? 1 })
@@ -251,13 +268,13 @@ export class Visit implements Held {
     }
     if (!isBlocking) {
       const lasts = Math.max(part.lasts, around.place.holds())
-      around.later(this.#kid, lasts, () => this.#perform(request, work, at + 1))
+      around.later(this.kid, lasts, () => this.#perform(request, work, at + 1))
       return tick
     }
     // A handler that blocks holds up its kid while it waits.
-    around.next(this.#kid, () => this.#perform(request, work, at + 1), true)
+    around.next(this.kid, () => this.#perform(request, work, at + 1), true)
     if (part.does === 'compute') return part.lasts
-    around.stand(this.#kid, part.lasts)
+    around.stand(this.kid, part.lasts)
     return tick
   }
 
@@ -277,7 +294,7 @@ export class Visit implements Held {
       this.isAnswered = true
       if (request !== undefined) this.#asked.delete(request)
       if (this.#asked.size > 0) return
-      if (isLast || this.#kid.isLeaving) this.destroy()
+      if (isLast || this.kid.isLeaving) this.destroy()
       else this.#await()
     } else if (requests.length === 0) this.destroy()
     else this.#serve(requests.shift())
@@ -285,10 +302,10 @@ export class Visit implements Held {
 
   #detach(request: Request): void {
     this.#asked.clear()
-    this.#kid.detached.add(this)
+    this.kid.detached.add(this)
     this.#handle.detach(this.socket, { status: () => this.client, terminate: () => this.destroy() })
-    const left = this.#kid.isLeaving ? 0 : (request.detachedFor ?? 0)
-    this.#service.around.later(this.#kid, left, () => {
+    const left = this.kid.isLeaving ? 0 : (request.detachedFor ?? 0)
+    this.#service.around.later(this.kid, left, () => {
       this.destroy()
       return tick
     })

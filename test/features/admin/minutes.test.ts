@@ -8,6 +8,7 @@ const states = { pending: 0, idle: 1, ordered: 0, late: 0, busy: 0, leaving: 0, 
 function sampleAt(second: number): Sample {
   return {
     ...{ at: 1_000 * second, accepted: 3 * second, done: 0, shed: 0, lost: 0, states },
+    gaveUp: 0,
     ...{ held: second % 7, waiting: second % 60 === 30 ? 99 : 0, rss: 1, kidsRss: 1 },
     ...{ load: 0, kidsLoad: second % 2, missed: 0, requests: undefined },
   }

@@ -10,6 +10,8 @@ import {
   type Column,
   clock,
   counted,
+  countWaiting,
+  givingUp,
   overloadToldSince,
   percent,
   size,
@@ -27,8 +29,8 @@ export interface EventReport {
 
 /** The server in a few lines, what matters most first. */
 export function serverText(report: ServerReport): string {
-  const { counters, now, kids, states, rates, listeners, reloads } = report
-  const waiting = listeners.reduce((sum, listener) => sum + listener.waiting, 0)
+  const { counters, now, kids, states, rates, reloads } = report
+  const waiting = countWaiting(report)
   const inStates = Object.entries(states)
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
@@ -58,9 +60,10 @@ export function serverText(report: ServerReport): string {
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
     ['held', counted(counters.held, 'connection')],
     ['waiting', counted(waiting, 'connection')],
-    ['overloaded', overload],
+    ['overloaded', report.newestFirst ? `${overload}; ${givingUp}` : overload],
     ['accepted', `${counters.accepted}; ${rate(1)} now, ${rate(10)} in 10 s, ${rate(60)} in 60 s`],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
+    ['abandoned', `${counted(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
     ['killed', kills.join(', ') || 'no kid'],
     ['parent', `${size(report.rss)} resident, ${percent(report.load)} of a processor`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],

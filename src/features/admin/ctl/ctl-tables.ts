@@ -63,6 +63,14 @@ export function clock(at: number, now = Date.now()): string {
   return now - at < 43_200_000 ? time : `${written.slice(0, 10)} ${time}`
 }
 
+/** What `status` and `top` say while kids serve the newest request first. */
+export const givingUp = 'clients are giving up, so the newest requests are served first'
+
+/** How many clients wait: in the backlogs, and inside kids. */
+export function countWaiting({ listeners, kids }: ServerReport): number {
+  return [...listeners, ...kids].reduce((sum, { waiting }) => sum + waiting, 0)
+}
+
 /** Since when there is an overload that the log has told of; 0 if there is none. An older server tells only whether connections wait. */
 export function overloadToldSince(report: ServerReport): number {
   const told: number | undefined = report.overloadToldSince

@@ -1,6 +1,7 @@
 /** All that the admin interface shows of a server. Collected once a second, whether somebody asks or not. */
 
 import { performance } from 'node:perf_hooks'
+import { queuedInKids } from '../../../core/listeners/newest-first.js'
 import type { Parent } from '../../../parent/loop/parent.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import { monotonicOffset } from '../../../system/event-loop.js'
@@ -126,7 +127,9 @@ export class Collected {
   }
 }
 
-/** How many connections wait at all listeners. */
+/** How many connections wait at all listeners, or in the queues of kids. */
 function waitingAt(parent: Parent): number {
-  return parent.depths().reduce((sum, depth) => sum + Math.max(0, depth), 0)
+  return parent
+    .depths()
+    .reduce((sum, depth) => sum + Math.max(0, depth), queuedInKids(parent.state))
 }

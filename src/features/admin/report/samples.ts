@@ -74,17 +74,18 @@ export function sampleOf(
   processes: Processes,
   requests: RequestsReport | undefined,
 ) {
-  const { accepted, done, cut, skipped, shed, lost } = counters
+  const { accepted, done, cut, skipped, shed, lost, gaveUp } = counters
   const { rss = 0, load = 0, wait = 0 } = processes.own ?? {}
   const ofKids = processes.total()
   return {
     /** In milliseconds since 1970. */
     at: Date.now(),
     ...{ accepted, done, shed, lost },
+    gaveUp,
     /** Connections that kids have now, parked and detached ones included. */
     held: accepted - done - cut - skipped - lost,
     states: shownStates(kids.values()),
-    /** Connections that wait in the backlogs. */
+    /** Connections that wait in the backlogs, or in the queues of kids. */
     waiting,
     /** Resident bytes of the parent and of all kids together. */
     rss,

@@ -55,6 +55,11 @@ export class ConnectionSocket extends Socket {
   isSilent = false
   /** Until when the socket may linger, by `performance.now`. */
   lingersUntil = 0
+  /**
+   * Called when the client closes or resets the connection, before Node.js reacts. If it returns
+   * true, Node.js learns of the end only when `resume` is called.
+   */
+  holdsEnd: ((resume: () => void) => boolean) | undefined
 
   constructor(fd: number, settings?: SocketSettings) {
     /*
@@ -96,7 +101,8 @@ export class ConnectionSocket extends Socket {
   // Streams of Node.js pass a second argument, a callback that is not documented.
   override destroy(...given: Parameters<Socket['destroy']>): this {
     const [error] = given
-    if (error != null && isReset(error)) error.stack = String(error)
+    if (isReset(error) && this.holdsEnd?.(() => this.destroy(...given))) return this
+    if (isReset(error)) error.stack = String(error)
     // An error of a system call means that the client is no longer there.
     if ((error as NodeJS.ErrnoException | undefined)?.syscall !== undefined)
       this.clientHasEnded = true
@@ -130,8 +136,10 @@ export class ConnectionSocket extends Socket {
   }
 
   override push(chunk: unknown, encoding?: BufferEncoding): boolean {
-    if (chunk === null) this.clientHasEnded = true
-    else if (this.isSilent) return this.owner?.speaks?.(chunk) === true
+    if (chunk === null) {
+      this.clientHasEnded = true
+      if (this.holdsEnd?.(() => this.push(null))) return false
+    } else if (this.isSilent) return this.owner?.speaks?.(chunk) === true
     else if (this.mayDrop !== undefined) {
       this.mayDrop -= (chunk as Uint8Array).length
       if (this.mayDrop < 0) this.pause()
@@ -158,6 +166,6 @@ function nothing(): void {}
 /**
  * Whether an error is a reset found on reading, as Node.js made it: nothing was added to it, and its stack names no caller.
  */
-function isReset(error: NodeJS.ErrnoException | undefined): error is NodeJS.ErrnoException {
+function isReset(error: NodeJS.ErrnoException | null | undefined): error is NodeJS.ErrnoException {
   return error?.code === 'ECONNRESET' && error.syscall === 'read' && Object.keys(error).length === 3
 }

@@ -59,6 +59,11 @@ export class Progress {
     return this.phase === 'idle' && this.socket.bytesRead === this.#read
   }
 
+  /** For how many milliseconds the present phase has lasted. */
+  phaseAge(now: number): number {
+    return now - this.#since
+  }
+
   /** How many bytes will have been read when a request that begins now has come. NaN if its beginning is not known. */
   endOf(length: number): number {
     return this.phase === 'idle' || this.phase === 'head' ? this.#read + length : Number.NaN

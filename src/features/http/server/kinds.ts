@@ -1,6 +1,8 @@
 /** Tells the servers of Node.js apart: which speak HTTP, which speak HTTP/2, and which encrypt. */
 
 import type { Server } from 'node:http'
+import type { HttpKind } from '../../../kid/kernel/contract.js'
+import type { KidListener } from '../../../kid/kernel/handler/handler.js'
 
 /*
  * Servers are told apart by methods that Node.js documents. So the modules of TLS and HTTP/2 need not be loaded, and the
@@ -20,6 +22,18 @@ export function speaksHttp2(server: object): boolean {
 /** Whether a server encrypts: one of `node:https`, or a secure one of `node:http2`. */
 export function encrypts(server: object): boolean {
   return 'setTicketKeys' in server
+}
+
+/** What the clients of a listener speak whose connections go to this server. */
+export function httpKindOf(
+  server: object | undefined,
+  { number }: KidListener,
+  settings: object,
+): HttpKind {
+  if (server === undefined || !speaksHttp(server)) return undefined
+  // The setting belongs to the feature `tls`, which may be left out.
+  const { tlsListeners } = settings as { readonly tlsListeners?: readonly number[] }
+  return encrypts(server) || tlsListeners?.includes(number) ? 'tls' : 'plain'
 }
 
 /**

@@ -57,6 +57,7 @@ export function heedEvents(
     upgrade: (give, ...asked: Asked) => takeUpgrade(server, 'upgrade', asked, give, released),
     connect: (give, ...asked: Asked) => takeUpgrade(server, 'connect', asked, give, released),
     timeout,
+    clientError,
     // A program may emit events of these names for something else, if its server does not have them.
     ...(encrypts(server) && {
       secureConnection: (give: Give, socket: TLSSocket) => {
@@ -74,9 +75,17 @@ export function heedEvents(
  */
 function timeout(give: Give, socket: Socket): boolean {
   const connection = connectionOf(socket)
+  // The app is not to blame for the wait. The time begins again when the request starts.
+  if (connection?.state === 'waits') return true
   if (connection?.idleSince === undefined) return give()
   if (!connection.isKept) connection.endIfIdle()
   return true
+}
+
+/** A program's `requestTimeout` is checked by Node.js, which does not know that a request has waited. */
+function clientError(give: Give, error: NodeJS.ErrnoException, socket: Socket): boolean {
+  const isTimeout = error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
+  return (isTimeout && connectionOf(socket)?.wait?.postponeTimeout(give) === true) || give()
 }
 
 /** A client turns out to speak HTTP/2, and each stream is a request. Node.js then emits `request` for it. */
@@ -91,7 +100,7 @@ function http2(connections: HttpConnections): Meanings {
     stream: (give, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       const connection = stream.session && sessions.get(stream.session)
       if (connection === undefined) return give()
-      connection.take(stream, headers[':path'], give)
+      connection.take(stream, headers, give)
       return true
     },
   }

@@ -21,7 +21,7 @@ import { type Handling, tellerOf } from '../../handlers/sockets/socket-connectio
 import { type HttpLimits, httpLimits } from '../../http/limits/limits.js'
 import { whoSeeServers } from '../../http/notes.js'
 import { attach } from '../../http/server/attach.js'
-import { encrypts, speaksHttp } from '../../http/server/kinds.js'
+import { encrypts, httpKindOf, speaksHttp } from '../../http/server/kinds.js'
 import { AppConnection } from './app-connection.js'
 import { ProgramCluster, type Role } from './cluster.js'
 import { listenFor, programOf } from './exported.js'
@@ -120,6 +120,7 @@ export class App {
     const { setup, teardown } = this.#exported ?? {}
     return {
       serve: (fd, kid) => this.#serve(fd, kid),
+      httpAt: (at) => httpKindOf(this.#listeningAt(at)?.server, at, this.#settings),
       hooks: { setup, teardown },
       up: () => {
         this.#isUp = true

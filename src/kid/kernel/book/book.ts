@@ -53,6 +53,7 @@ export function isDue({ standing, toldWorking, rules }: Book): boolean {
 export function step(book: Book, event: Event): Action[] {
   switch (event.type) {
     case 'accept':
+    case 'queue':
       return [accept(book, event)]
     case 'next':
       if (!book.takesOrders) return [accept(book, event)]
@@ -122,6 +123,11 @@ export function step(book: Book, event: Event): Action[] {
       ]
     case 'waited':
       return tellOfWait(book, event.connection)
+    case 'decline': {
+      const { standing: order } = book
+      book.standing = undefined
+      return order === undefined ? nothing : [{ type: 'accept', order, count: 0 }]
+    }
     case 'leave': {
       const { standing } = book
       book.takesOrders = false
@@ -150,7 +156,8 @@ function accept(book: Book, order: OrderCommand): Action {
   const { rules, working, takesOrders } = book
   // Beyond its slots a kid accepts one connection in each turn of its event loop. So it takes none while it computes.
   const free = Math.max(rules.stretches ? 1 : 0, rules.slots - working)
-  return { type: 'accept', order, count: takesOrders ? Math.min(order.count, free) : 0 }
+  const count = order.type === 'queue' ? order.count : Math.min(order.count, free)
+  return { type: 'accept', order, count: takesOrders ? count : 0 }
 }
 
 function answer(
@@ -167,6 +174,10 @@ function answer(
     code === '' ? { type: 'accepted', seq, count } : { type: 'failed', seq, count, code },
     ...(lasts && isDry ? [{ type: 'accepted', seq, count: 0 } as const] : []),
   )
+  if (order.type === 'queue') {
+    book.parked += count
+    return said
+  }
   if (lasts && !isDry) book.standing = { ...order, count: left }
   book.working += count
   book.toldWorking += count
@@ -204,10 +215,20 @@ function share(book: Book, isEmpty = false): Action[] {
  * So the shell calls them itself, and makes no event for that.
  */
 export function takeSlot(book: Book, connection: ConnectionRecord): boolean {
-  const kept = Number(book.keptUntil !== undefined) + Number(book.isOwed)
-  if (book.queue.length > 0 || book.most - book.working - book.further <= kept) return false
+  if (!canTakeSlot(book)) return false
   count(book, connection)
   return true
+}
+
+/** Whether work would begin at once. */
+export function canTakeSlot(book: Book): boolean {
+  const kept = Number(book.keptUntil !== undefined) + Number(book.isOwed)
+  return book.queue.length === 0 && book.most - book.working - book.further > kept
+}
+
+/** Whether a slot is free, though it may be kept for the backlog. */
+export function hasFreeSlot(book: Book): boolean {
+  return book.working + book.further < book.most
 }
 
 /** Takes back the slot of a request, if nobody waits for it and the parent has not heard of that. If not, feed `end`. */

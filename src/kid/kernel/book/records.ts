@@ -86,6 +86,8 @@ export type Event =
   | { type: 'looked'; anyWait: boolean; now: number }
   /** The work that a connection has just begun had waited, because this kid was busy, and the parent may not know it. */
   | { type: 'waited'; connection: ConnectionRecord }
+  /** The standing order, if there is one, is to be answered with 0. */
+  | { type: 'decline' }
   /** There will be no more orders. */
   | { type: 'leave' }
   /** Anything else that the parent is to hear. */

@@ -9,6 +9,7 @@ import type { KidListener } from '../handler/handler.js'
 import type { Crowd } from './crowd.js'
 import type { Delays } from './delays.js'
 import type { Inheritance } from './inheritance.js'
+import { isRequest, type Overload } from './overload.js'
 import { beforeKill, lookForEnd, stopsWithin, worksFor } from './overtime.js'
 import type { World } from './world.js'
 
@@ -16,6 +17,7 @@ import type { World } from './world.js'
 export interface Owner {
   readonly loop: {
     readonly book: book.Book
+    readonly overload: Overload
     feed(event: book.Event): void
     ask(connection: Connection, work: Work): void
   }
@@ -52,6 +54,8 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
   held: Held | undefined
   /** False once the connection is complete or detached. */
   isOpen = true
+  /** How many of its requests wait in the queue of an overload. */
+  queued = 0
   /** A look has found the connection before, so it has lasted a while. */
   isSeen = false
   isAtWork: (() => boolean) | undefined
@@ -70,7 +74,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
   /** Called when a detached connection is complete. */
   #onEnd: (() => void) | undefined
   /** How the parent hears of the end. */
-  #ending: 'done' | 'cut' = 'done'
+  #ending: book.Ended['type'] = 'done'
   #isComplete = false
   /** It would be complete, but the app still works for it. */
   #isAwaited = false
@@ -88,13 +92,20 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     this.fd = fd
   }
 
+  /** The connection was accepted for the queue of an overload, so it has no slot. Call before `start`. */
+  beginParked(): void {
+    this.works = 0
+    this.told = 'parked'
+    this.#isFirst = false
+  }
+
   /** Begins to serve. */
   start(held: Held): void {
     this.held = held
     const { settings, world } = this.#all
     const { connectionTimeout, firstByteTimeout } = settings
     this.#beginTime()
-    if (connectionTimeout !== undefined) {
+    if (connectionTimeout !== undefined && this.#isFirst) {
       this.#limit = world.setTimeout(() => this.#expire(), connectionTimeout)
     }
     if (firstByteTimeout !== undefined && held.socket !== undefined) {
@@ -115,7 +126,10 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
       return
     }
     work.state = 'waits'
-    loop.ask(this, work)
+    const { overload } = loop
+    overload.requests++
+    if (overload.isOn && isRequest(work)) overload.add(this, work)
+    else loop.ask(this, work)
     const { shedAfter } = settings
     if (work.state !== 'waits' || shedAfter === undefined) return
     // The parent does the same with connections that wait in the backlog.
@@ -172,15 +186,20 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     }
     if (!this.isOpen || state === 'over') return
     if (state === 'waits') {
+      if (this.queued > 0) loop.overload.withdraw(work as Work)
+      if (!this.waits.includes(work as Work)) return
       loop.feed({ type: 'withdraw', connection: this, work: work as Work })
       return
     }
+    if (loop.overload.isOn) loop.overload.schedule()
     // It was parked before, too.
     const isAsBefore = this.#isBrief
     this.#isBrief = false
-    if (returnSlot(loop.book, this)) return
-    loop.feed({ type: 'end', connection: this, isBrief: this.#isStarting })
-    if (!isAsBefore) crowd.grown()
+    if (!returnSlot(loop.book, this)) {
+      loop.feed({ type: 'end', connection: this, isBrief: this.#isStarting })
+      if (!isAsBefore) crowd.grown()
+    }
+    if (!isAsBefore && work !== undefined) loop.overload.sweep(this.#all.sockets)
   }
 
   /** The handler says what it is doing. */
@@ -199,6 +218,33 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
 
   cut(): void {
     this.#ending = 'cut'
+  }
+
+  /** Closes the connection, because nobody waits for the response to its queued request. */
+  skip(): void {
+    this.#ending = 'skip'
+    this.held?.destroy()
+  }
+
+  checkClient(work: Work, now: number): void {
+    if (this.isOpen) this.#all.loop.overload.checkClient(this, work, now)
+  }
+
+  countAbandoned(work: Work): void {
+    this.#all.loop.overload.countAbandoned(work)
+  }
+
+  clientClosed(work: Work): boolean {
+    const { overload } = this.#all.loop
+    if (this.queued > 0) return overload.clientClosed(work)
+    if (this.hasGivenUp) overload.countAbandoned(work)
+    // That may have proved an overload, and moved the request into the queue.
+    return this.queued > 0 && overload.clientClosed(work)
+  }
+
+  /** Whether the client has reset the connection, or has closed it a while after its request. */
+  get hasGivenUp(): boolean {
+    return this.isOpen && this.fd !== undefined && this.#all.world.clientIsGone(this.fd, true)
   }
 
   waitedAt(now: number): number {
@@ -279,7 +325,9 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     }
     this.#free()
     const how = this.#all.hasEnds ? this.#ending : 'done'
-    this.#all.loop.feed({ type: 'over', connection: this, how })
+    const { loop, sockets } = this.#all
+    loop.feed({ type: 'over', connection: this, how })
+    if (this.lastWork !== undefined) loop.overload.sweep(sockets)
   }
 
   closed(): void {
@@ -332,7 +380,9 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
 
   /** The connection needs nothing of the kid any more, except perhaps its socket's end. */
   #free(): void {
-    const { world } = this.#all
+    const { world, loop } = this.#all
+    if (this.queued > 0) loop.overload.withdrawAll(this)
+    if (loop.overload.isOn) loop.overload.schedule()
     world.clearTimeout(this.#firstByte)
     world.clearTimeout(this.#limit)
     world.clearTimeout(this.lastWork?.timer)

@@ -1,6 +1,7 @@
 /** The connections of a kid: begins them, finds them, looks at them now and then, and drops them. */
 
 import type { Socket } from 'node:net'
+import type { OrderCommand } from '../../../protocol/commands.js'
 import { MAX_REPORTED } from '../../../protocol/limits.js'
 import { connectionsThatFit, parkedThatFit } from '../../../system/processes/limits.js'
 import { acceptedOf, type Serve } from '../contract.js'
@@ -32,7 +33,7 @@ export class Connections implements Owner {
   serve: Serve | undefined
   readonly #parts: HandleParts
   readonly #detached: DetachedConnections
-  /** For how many connections there are descriptors; Infinity if they are not counted, because the slots limit them. */
+  /** For how many connections there are descriptors. */
   readonly #fit: number
   #looking: object | undefined
 
@@ -51,7 +52,7 @@ export class Connections implements Owner {
     this.hasEnds = features.has('ends')
     const { maxParked, slots } = settings
     const limit = world.descriptorLimit()
-    this.#fit = stretches ? connectionsThatFit(listeners.length, limit) : Number.POSITIVE_INFINITY
+    this.#fit = connectionsThatFit(listeners.length, limit)
     const most = parkedThatFit(maxParked, { slots, listeners: listeners.length }, limit)
     // Those at work come before those that wait for a next request.
     const left = () => this.#fit - slots - loop.book.working - detached.count
@@ -76,11 +77,12 @@ export class Connections implements Owner {
   }
 
   /**
-   * Begins to serve an accepted descriptor. The connection owns the descriptor from now on, and has a slot. `isGone`: its
-   * client has ended it already, so it is only closed.
+   * Begins to serve an accepted descriptor. The connection owns the descriptor from now on. It has a slot, unless the
+   * order is for the queue. `isGone`: its client has ended it already, so it is only closed.
    */
-  begin(fd: number, seq: number, listener: KidListener, isGone: boolean): void {
-    const connection = new Connection(this, seq, listener, isGone ? undefined : fd)
+  begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void {
+    const connection = new Connection(this, order.seq, listener, isGone ? undefined : fd)
+    if (order.type === 'queue') connection.beginParked()
     if (isGone) {
       this.world.close(fd)
       this.loop.feed({ type: 'over', connection, how: 'skip' })

@@ -12,6 +12,7 @@ import type { Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
 import type { Connection } from './connection.js'
 import type { Inheritance } from './inheritance.js'
+import { Overload } from './overload.js'
 import { Reports } from './reports.js'
 import { titleWith } from './title.js'
 import type { Watching, World } from './world.js'
@@ -34,19 +35,23 @@ const titleEvery = 500
 
 /** What serves connections. */
 export interface Server {
-  /** For how many more connections there are descriptors. Asked only if the slots do not limit them. */
+  /** For how many more connections there are descriptors. Asked only if no slots limit them. */
   readonly room: number
   /** Serves an accepted descriptor. `isGone`: its client has ended it already. */
-  begin(fd: number, seq: number, listener: KidListener, isGone: boolean): void
+  begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void
 }
 
 /** Called for the parent's commands that are no orders. `leave`: or it is dead. */
-export type Commands = Record<Exclude<Command['type'], 'accept' | 'next' | 'ping'>, () => void>
+export type Commands = Record<
+  Exclude<Command['type'], OrderCommand['type'] | 'ping' | 'lifo' | 'fifo'>,
+  () => void
+>
 
 export class Loop {
   readonly book: Book
   readonly world: World
   readonly reports: Reports
+  readonly overload: Overload
   /** The pipe of commands. From `start` on it is read, and keeps the process alive, except after `unref`. */
   readonly commands: Watching
   /** When the kid has last looked whether connections wait, and whether they did. */
@@ -83,6 +88,7 @@ export class Loop {
     this.#lines = new LineSplitter(this.#obey, on.leave)
     this.commands = world.watch(commandFd, this.#read)
     this.reports = new Reports(world, statusFd, this)
+    this.overload = new Overload(this, inheritance)
   }
 
   /** Something has happened. Does what the book says about it, before it returns if no work is beginning just now. */
@@ -231,7 +237,14 @@ export class Loop {
     switch (command.type) {
       case 'accept':
       case 'next':
+      case 'queue':
         this.feed(command)
+        return
+      case 'lifo':
+        this.overload.onLifo()
+        return
+      case 'fifo':
+        this.overload.onFifo()
         return
       case 'ping':
         // Not by the book: there is no news, so neither the title nor a report is due.
@@ -249,7 +262,8 @@ export class Loop {
     const { world } = this
     const listener = this.#inheritance.listeners[order.listener]
     const accepted: number[] = []
-    const room = this.book.rules.stretches && this.server ? this.server.room : most
+    const isForQueue = order.type === 'queue'
+    const room = (this.book.rules.stretches || isForQueue) && this.server ? this.server.room : most
     let code = ''
     for (let retries = 0; listener && accepted.length < most && retries < mostRetries; ) {
       if (accepted.length >= room) {
@@ -269,10 +283,12 @@ export class Loop {
       if (error !== 'EAGAIN') code = error
       break
     }
+    if (isForQueue && accepted.length > 0) this.overload.expect(accepted.length)
     this.feed({ type: 'accepted', order, tried: most, count: accepted.length, code })
     for (const fd of accepted) {
       const isGone = this.#skips && world.clientIsGone(fd, this.#endCounts)
-      this.server?.begin(fd, order.seq, listener as KidListener, isGone)
+      const skips = this.overload.skipsAccepted(fd, listener as KidListener, isGone)
+      this.server?.begin(fd, order, listener as KidListener, skips)
       // The rest of a batch waits for this one. Its time begins when the parent hears that this one has ended.
       if (this.book.rules.inTurn && accepted.length > 1) this.feed({ type: 'report' })
     }

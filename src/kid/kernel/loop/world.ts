@@ -5,6 +5,8 @@ import {
   clientIsGone,
   close,
   isReadable,
+  peek,
+  pollEnd,
   read,
   waitUntil,
   writeText,
@@ -20,6 +22,7 @@ export type Watching = Record<'start' | 'stop' | 'ref' | 'unref', () => void>
 const system = {
   ...{ accept, writeText, close, isReadable, waitUntil, clientIsGone, isNear, agesOf: tcpAges },
   ...{ read: read as (fd: number, buffer: Buffer) => number, descriptorLimit },
+  pollEnd,
 }
 
 /** The members are what Node.js and src/system call by the same names, and do the same. */
@@ -34,11 +37,16 @@ export type World = typeof system & {
   watch(fd: number, onReadable: OnReadable): Watching
   /** For how many milliseconds in all this process was ready to run and had no core. */
   coreWait(): number
+  /** For how many milliseconds in all the event loop had nothing to do. */
+  idleTime(): number
+  /** Whether a client has sent bytes that nobody has read. */
+  hasUnreadBytes(fd: number): boolean
   /** What the list of processes calls this one. */
   setTitle(title: string): void
 }
 
 const coreWait = new CoreWait()
+const oneByte = new Uint8Array(1)
 
 /** The one in which clients are served. */
 export const realWorld: World = {
@@ -49,6 +57,8 @@ export const realWorld: World = {
   setImmediate,
   watch: (fd, onReadable) => new Watch(fd, onReadable),
   coreWait: () => coreWait.total,
+  idleTime: () => performance.nodeTiming.idleTime,
+  hasUnreadBytes: (fd) => peek(fd, oneByte) > 0,
   setTitle: (title) => {
     process.title = title
   },

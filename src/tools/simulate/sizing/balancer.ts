@@ -1,5 +1,6 @@
 /** Shares the clients among several simulated servers, as a balancer in front of them does. */
 
+import { queuedInKids } from '../../../core/listeners/newest-first.js'
 import { ClientShare, lookEvery } from '../../../features/admin/report/client-share.js'
 import { randomFrom } from '../../herd/statistics/random.js'
 import type { Request } from '../client.js'
@@ -36,9 +37,11 @@ export class Balancer {
     this.#ask()
   }
 
-  /** A client comes. Returns false if its server refuses it. */
-  connect(request: Request): boolean {
-    return this.#next().server.connect(0, [request]) !== undefined
+  /** A client comes. Returns the function by which it hangs up; undefined if its server refuses it. */
+  connect(request: Request): (() => void) | undefined {
+    const { server } = this.#next()
+    const client = server.connect(0, [request])
+    return client && (() => server.hangUp(client))
   }
 
   #next(): Host {
@@ -61,7 +64,10 @@ export class Balancer {
 
   /** What the parent of each server does. */
   #look(): void {
-    for (const { server, share } of this.#hosts) share.look(server.parent.state, server.waiting)
+    for (const { server, share } of this.#hosts) {
+      const { state } = server.parent
+      share.look(state, server.waiting + queuedInKids(state))
+    }
     this.#hosts[0]?.server.clock.after(lookEvery, () => this.#look())
   }
 }

@@ -1,5 +1,6 @@
 /** Plays a load on simulated servers, and measures what its clients and its operator would see. */
 
+import { queuedInKids } from '../../../core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../core/settings.js'
 import type { Part, Request } from '../client.js'
 import { Clock } from '../clock.js'
@@ -20,6 +21,8 @@ export interface Scene {
   /** How many such servers there are, each with as many cores, and how clients are shared among them. */
   readonly hosts?: number
   readonly balance?: Balance
+  /** After how many milliseconds clients hang up; undefined if they wait for ever. */
+  readonly timeout?: number | undefined
 }
 
 /** At one moment: the kids that are up, the slots that are taken, and the connections that wait. */
@@ -35,6 +38,8 @@ export interface Findings {
   /** Those that count, and how many of them were never served. */
   readonly came: number
   readonly unserved: number
+  /** Responses per second that reached a client who still waited; undefined if all clients wait. */
+  readonly goodput?: number | undefined
   /** In milliseconds, ascending: until a handler began, and until it had ended. */
   readonly waits: Float64Array
   readonly latencies: Float64Array
@@ -56,6 +61,7 @@ const patience = 3_600_000
 class Guest implements Request {
   readonly after = 0
   begunAt = never
+  isServed = false
   constructor(
     readonly cameAt: number,
     readonly parts: readonly Part[],
@@ -65,6 +71,7 @@ class Guest implements Request {
 
 export function play(scene: Scene): Findings {
   const { settings, load, cores, backlog, kidStarts, hosts = 1, balance = 'round-robin' } = scene
+  const { timeout = never } = scene
   const [waits, latencies]: number[][] = [[], []]
   const clock = new Clock()
   const place: Partial<Place> = {
@@ -75,8 +82,10 @@ export function play(scene: Scene): Findings {
       guest.begunAt = Math.min(guest.begunAt, clock.now)
     },
     serves(request) {
-      const { counts, cameAt, begunAt } = request as Guest
-      if (!counts) return
+      const guest = request as Guest
+      const { counts, cameAt, begunAt } = guest
+      guest.isServed = true
+      if (!counts || clock.now - cameAt > timeout) return
       waits?.push(begunAt - cameAt)
       latencies?.push(clock.now - cameAt)
     },
@@ -88,7 +97,7 @@ export function play(scene: Scene): Findings {
 
   const begin = clock.now
   const uncounted = Math.floor(load.count * settles)
-  const guests = new Guests(clock, new Balancer(servers, balance), load, uncounted)
+  const guests = new Guests(clock, new Balancer(servers, balance), load, uncounted, timeout)
   const seen: Sample[] = []
   const every = Math.max(1, load.lasts / samples)
   let [usedBefore, countsFrom, used, end] = [0, 0, 0, 0]
@@ -96,7 +105,7 @@ export function play(scene: Scene): Findings {
     clock.run(until)
     const up = kidsUp()
     const taken = sumOf(up, ({ book }) => book.working)
-    const waiting = sumOf(servers, (server) => server.waiting)
+    const waiting = sumOf(servers, (server) => server.waiting + queuedInKids(server.parent.state))
     const usedNow = sumOf(servers, ({ machine }) => machine.used)
     if (guests.came <= uncounted) [usedBefore, countsFrom] = [usedNow, until]
     if (!guests.isOver) {
@@ -109,6 +118,10 @@ export function play(scene: Scene): Findings {
   return {
     came: load.count - uncounted,
     unserved: load.count - uncounted - (waits?.length ?? 0),
+    goodput:
+      timeout === never
+        ? undefined
+        : (1_000 * (waits?.length ?? 0)) / Math.max(1, end - countsFrom),
     waits: Float64Array.from(waits ?? []).sort(),
     latencies: Float64Array.from(latencies ?? []).sort(),
     slots: room === 0 ? 0 : sumOf(counted, ({ taken }) => taken) / room,
@@ -135,6 +148,7 @@ class Guests {
     readonly balancer: Balancer,
     load: Load,
     readonly uncounted: number,
+    readonly timeout: number,
   ) {
     this.#begin = clock.now
     this.#visits = load.visits()
@@ -158,7 +172,13 @@ class Guests {
   }
 
   #connect(guest: Guest, tried: number): void {
-    if (this.balancer.connect(guest)) return
+    const left = guest.cameAt + this.timeout - this.clock.now
+    if (left <= 0) return
+    const hangUp = this.balancer.connect(guest)
+    if (hangUp !== undefined) {
+      if (left !== never) this.clock.after(left, () => void (guest.isServed || hangUp()))
+      return
+    }
     const pause = tries[tried]
     if (pause === undefined) return
     this.trying++

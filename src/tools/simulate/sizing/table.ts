@@ -66,9 +66,14 @@ export function kidsIn(samples: Findings['samples']): [least: number, most: numb
 }
 
 /** What the figures alone do not say: how the pool has changed, and what is short. */
-function remarksOn(name: string, { slots, cores, samples }: Findings): string[] {
+function remarksOn(name: string, findings: Findings): string[] {
+  const { slots, cores, samples, goodput, came, unserved } = findings
   const remarks: string[] = []
   const what = name === '' ? '' : `${name}: `
+  if (goodput !== undefined) {
+    const share = percent(1 - unserved / came)
+    remarks.push(`${what}goodput ${plain(goodput)}/s: ${share} % of clients got their response`)
+  }
   const [least, most] = kidsIn(samples)
   if (least !== most) {
     const parts = Array.from({ length: 30 }, (_, i) => {
@@ -79,7 +84,7 @@ function remarksOn(name: string, { slots, cores, samples }: Findings): string[] 
   }
   if (cores >= all) {
     remarks.push(`${what}too few cores: more kids would not help`)
-  } else if (slots >= all) {
+  } else if (slots >= all && goodput === undefined) {
     remarks.push(`${what}too few slots: clients wait longer and longer`)
   }
   return remarks

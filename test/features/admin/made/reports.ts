@@ -86,6 +86,7 @@ export class MadeServer {
       overloadedSince: isInTrouble ? now - overload : 0,
       overloadToldSince: isInTrouble ? now - overload : 0,
       overloadedFor: isInTrouble ? overload : 0,
+      newestFirst: false,
       ...{ rss: 71e6, load: 0.04, zygotes: [], kids, states: last.states },
       listeners: [
         {
@@ -95,6 +96,7 @@ export class MadeServer {
       ],
       counters: {
         ...{ accepted: last.accepted, done: last.done, cut: 0, skipped: 0, lost: last.lost },
+        gaveUp: last.gaveUp,
         ...{ lostIdle: 0, unanswered: 0, empty: 0, late: 3, failed: 0, detached: 0 },
         ...{ shed: last.shed, orders: last.accepted, standing: 0, rounds: last.accepted },
         ...{ spawns: 90, deaths: 50, meddled: 0, abandoned: 0, held: last.held, logDropped: 0 },
@@ -137,6 +139,7 @@ export class MadeServer {
           scene !== 'trouble' ? 0 : at > now - 3 * minute ? 7 : at > now - 8 * minute ? 4 : 1
         return {
           ...{ at, accepted, done: accepted - held - lost, shed: isOver ? 12 : 0, lost, held },
+          gaveUp: 0,
           waiting: isOver ? Math.round(20 + (at - now + overload) / 900) : 0,
           ...{ states, rss: 71e6, kidsRss: this.#wanted.kids * 58e6, load: 0.04 },
           kidsLoad: scene === 'empty' ? 0 : 0.4 * this.#wanted.kids,

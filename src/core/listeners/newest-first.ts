@@ -1,0 +1,153 @@
+/** Newest first: while clients give up in a standing queue, the queue moves from the kernel into the kids. */
+
+import type { Status } from '../../protocol/statuses.js'
+import { type Kid, listensAt } from '../kids/kid-record.js'
+import { isBlocked } from '../kids/kid-states.js'
+import type { ListenerNumber } from '../numbers.js'
+import type { Share } from '../orders/choose.js'
+import { unansweredBy } from '../orders/orders.js'
+import { listenerOf, type State } from '../scoreboard.js'
+import type { Step } from '../step.js'
+import type { ListenerState } from './listener-record.js'
+import { mayReorder } from './queue-order.js'
+
+/*
+ * The kernel's backlog is first in, first out. Once clients wait there for longer than their
+ * timeout, kids work only for clients who have gone. Only a kid can reorder requests, so:
+ *
+ *   1. A kid says `overload on` while its clients give up (kid/kernel/loop/overload.ts).
+ *   2. While any kid says so, all are told `lifo`. Each answers `queues LISTENER` for the listeners
+ *      that have HTTP clients. Other listeners, and kids that do not answer, are served as always.
+ *   3. Such a kid gets orders `queue`, which need no slot: the connections begin parked. It reports
+ *      the length of its queue with `queued`, and all queues together stay within `backlog`.
+ *   4. When the last kid has said `overload off`, or has ended, all are told `fifo`.
+ */
+
+/** The most connections of one order. The kid reads their requests in one turn of its event loop. */
+const maxBatch = 64
+
+export type OverloadStatus = Extract<
+  Status,
+  { type: 'abandoned' | 'overload' | 'queues' | 'queued' }
+>
+
+/** Handles a kid's line about an overload. Returns why it breaks the protocol, or undefined. */
+export function onOverloadStatus(
+  { state, now }: Step,
+  kid: Kid,
+  status: OverloadStatus,
+): string | undefined {
+  switch (status.type) {
+    case 'abandoned':
+      state.counters.gaveUp += status.count
+      return undefined
+    case 'overload':
+      kid.overload = status.level
+      return undefined
+    case 'queues':
+      if (status.listener >= state.listeners.length) {
+        return `said that it queues for listener ${status.listener}, which does not exist`
+      }
+      if (!kid.queuesAt.includes(status.listener)) kid.queuesAt.push(status.listener)
+      return undefined
+    case 'queued':
+      if (kid.stage === 'leaving' && status.count < kid.queued) extendLeaving(state, kid, now)
+      kid.queued = status.count
+      return undefined
+  }
+}
+
+/**
+ * In the kernel these requests would have outlived a reload. So a replaced kid has time for as long
+ * as its queue gets shorter, but for no more than a few times its usual time. A stop has its own end.
+ */
+function extendLeaving({ settings, ending }: State, kid: Kid, now: number): void {
+  if (kid.overdue !== 'stop timeout') return
+  const latest = Math.min(ending.stopBy, kid.since + 10 * settings.leaveTimeout)
+  kid.deadline = Math.max(kid.deadline, Math.min(latest, now + settings.leaveTimeout))
+}
+
+/** Begins or ends the mode, and tells the kids. Called in every turn, before orders are given. */
+export function switchQueueOrder(step: Step): void {
+  const { state, effects } = step
+  let isOn = false
+  for (const { overload, stage } of state.kids.values()) {
+    isOn ||= overload !== 'off' && stage !== 'killed'
+  }
+  isOn &&= mayReorder(state.settings)
+  if (!isOn && !state.isNewestFirst) return
+  if (isOn !== state.isNewestFirst) {
+    state.isNewestFirst = isOn
+    // Deadlines for `maxAge` count again, or no longer.
+    state.due = step.now
+    effects.push({ type: 'newestFirst', on: isOn })
+  }
+  for (const kid of state.kids.values()) {
+    if (kid.stage === 'killed' || kid.hungUp) continue
+    if (!isOn) {
+      if (kid.lifoSentFor !== undefined) effects.push({ type: 'fifo', kid: kid.number })
+      kid.lifoSentFor = undefined
+      continue
+    }
+    const listeners = kid.listensAt?.size ?? state.listeners.length
+    if (kid.stage !== 'up' || kid.lifoSentFor === listeners) continue
+    kid.lifoSentFor = listeners
+    effects.push({ type: 'lifo', kid: kid.number })
+  }
+}
+
+function queuesAt(kid: Kid, listener: ListenerNumber): boolean {
+  const takesOrders = kid.stage === 'up' && !kid.isApart && kid.lifoSentFor !== undefined
+  return takesOrders && kid.queuesAt.includes(listener) && listensAt(kid, listener)
+}
+
+/** Whether the connections of a listener go to the queues of kids, instead of to free slots. */
+export function isQueuedInKids(state: State, listener: ListenerNumber): boolean {
+  return state.isNewestFirst && [...state.kids.values()].some((kid) => queuesAt(kid, listener))
+}
+
+/**
+ * As `shareOut`, for the queues: those with the shortest come first. An order is for a whole batch,
+ * however few wait now. A busy kid reads it many milliseconds later, and should then take all that
+ * have come. Besides, the length of a Unix socket's backlog is not known.
+ */
+export function shareToQueues(
+  { state }: Step,
+  { number, attempt }: ListenerState,
+  waiting: number,
+  minKids: number,
+  maxKids: number,
+): Share[] {
+  const all = [...state.kids.values()]
+  const queueing = all.filter((kid) => queuesAt(kid, number))
+  let room = state.settings.backlog - queuedInKids(state)
+  for (const kid of all) if (kid.order?.isForQueue) room -= unansweredBy(kid)
+  // A kid that blocks must not keep all the room for itself.
+  const count = Math.min(maxBatch, Math.ceil(room / queueing.length))
+  if (count <= 0) return []
+  const wanted = Math.max(minKids, Math.ceil(waiting / count))
+  return queueing
+    .filter((kid) => !kid.order && !isBlocked(kid) && kid.emptyAttempt[number] !== attempt)
+    .sort((a, b) => a.queued - b.queued)
+    .slice(0, Math.min(wanted, maxKids, Math.floor(room / count)))
+    .map((kid) => ({ kid, count }))
+}
+
+/** Whether a kid that queues is not ordered because it has just answered 0. */
+export function hasFoundNothing({ state }: Step, listener: ListenerNumber): boolean {
+  const { attempt } = listenerOf(state, listener)
+  const kids = [...state.kids.values()]
+  return kids.some((kid) => queuesAt(kid, listener) && kid.emptyAttempt[listener] === attempt)
+}
+
+/** How many requests wait in the queues of all kids. */
+export function queuedInKids({ kids }: State): number {
+  let sum = 0
+  for (const { queued } of kids.values()) sum += queued
+  return sum
+}
+
+/** Whether one more kid would shorten the queues: no overloaded kid is short of CPU. */
+export function mayGrowForQueues({ kids }: State): boolean {
+  return [...kids.values()].every(({ overload, stage }) => overload !== 'on' || stage !== 'up')
+}

@@ -1,0 +1,451 @@
+/** A kid in an overload: notices that clients give up, queues requests and starts the newest first. */
+
+import { mayReorder } from '../../../core/listeners/queue-order.js'
+import { MAX_COUNT } from '../../../protocol/limits.js'
+import type { OverloadLevel, Status } from '../../../protocol/statuses.js'
+import { canTakeSlot, hasFreeSlot } from '../book/book.js'
+import {
+  countsForMs,
+  initialLimit,
+  maxRunning,
+  nextLimit,
+} from '../book/overload/concurrency-limit.js'
+import {
+  beginWindow,
+  drainedAfterMs,
+  type Evidence,
+  isSaturated,
+  isWindowOver,
+  newEvidence,
+  noteHangUp,
+  standingQueueMs,
+  type Totals,
+} from '../book/overload/evidence.js'
+import {
+  fateOf,
+  lengthOf,
+  markHungUp,
+  markStarted,
+  newRequestQueue,
+  nextOf,
+  oldestSince,
+  remove,
+  type SkipRule,
+} from '../book/overload/request-queue.js'
+import type { HttpKind, Work } from '../contract.js'
+import type { KidListener } from '../handler/handler.js'
+import type { Connection } from './connection.js'
+import type { Inheritance } from './inheritance.js'
+import type { Loop } from './loop.js'
+import type { World } from './world.js'
+
+/*
+ * 1. The kid counts requests whose clients hang up. If they prove an overload (evidence.ts), it
+ *    says `overload on`. From then on HTTP requests wait here, in front of the slots.
+ * 2. The parent says `lifo` to all kids, so that the others do the same, and orders them to empty
+ *    the backlog: see core/listeners/newest-first.ts.
+ * 3. In the check phase, when all that has arrived is read, the newest requests start
+ *    (request-queue.ts): as many as the slots and the event loop allow (concurrency-limit.ts).
+ * 4. The kid says `overload off` when its queue has drained. When all kids have, the parent says
+ *    `fifo`.
+ */
+
+/** How often the event loop is sampled while requests are queued here. */
+const sampleIntervalMs = 10
+/**
+ * Asking the kernel whether a client is still there takes about 1 us. So a kid asks at most once in
+ * this time, but for every request while it has found a hang-up within `alertForMs`.
+ */
+const checkIntervalMs = 1
+const alertForMs = 1_000
+/** How many running requests are checked at once. */
+const maxSweep = 256
+/** More kids help only if this one waits for a CPU for less than this share of `cpuWindowMs`. */
+const maxCpuWaitShare = 0.1
+const cpuWindowMs = 500
+
+interface QueuedRequest {
+  readonly connection: Connection
+  readonly work: Work
+  readonly since: number
+  isDeferred: boolean
+}
+
+export class Overload {
+  /** Whether requests are queued here: this kid is overloaded, or the parent has said `lifo`. */
+  isOn = false
+  /** How many requests have reached the kid. */
+  requests = 0
+  /** Which listeners have HTTP clients. Set once the handler or the program is loaded. */
+  httpAt: (listener: KidListener) => HttpKind = () => undefined
+  readonly #loop: Loop
+  readonly #world: World
+  readonly #listeners: Inheritance['listeners']
+  /** A parent of an earlier release would kill the kid for the lines of this file. */
+  readonly #parentUnderstands: boolean
+  readonly #mayReorder: boolean
+  readonly #skipRule: SkipRule
+  #isToldLifo = false
+
+  readonly #evidence: Evidence
+  #hangUps = 0
+  #checkedAt = Number.NEGATIVE_INFINITY
+  #swept = { now: 0, idleMs: 0 }
+  #hungUpAt = Number.NEGATIVE_INFINITY
+  /** When a queue was last seen to stand. */
+  #stoodAt = Number.NEGATIVE_INFINITY
+  #cpu = { at: 0, waitedMs: 0, hasRoom: false }
+
+  readonly #queue = newRequestQueue<QueuedRequest>()
+  readonly #queued = new Map<Work, QueuedRequest>()
+  /** How many connections were accepted for the queue, and of how many the request has been read. */
+  #expected = 0
+  #arrived = 0
+  /** The requests that count against the limit, the oldest first. */
+  #running: { readonly request: QueuedRequest; readonly since: number }[] = []
+  #limit = initialLimit
+  #sampled = { at: 0, idleMs: 0 }
+  #isBacklogsTurn = false
+  #timer: object | undefined
+  #isScheduled = false
+
+  /** What the parent knows, and what it has not been told yet. */
+  #reportedLevel: OverloadLevel = 'off'
+  #reportedLength = 0
+  #reportedHangUps = 0
+
+  constructor(loop: Loop, { settings, listeners }: Inheritance) {
+    this.#loop = loop
+    this.#world = loop.world
+    this.#listeners = listeners
+    const { queueOrder, overload, maxOrders } = settings
+    this.#parentUnderstands = queueOrder !== undefined
+    this.#mayReorder = mayReorder({ queueOrder, overload, maxOrders })
+    this.#skipRule = skipRuleOf(settings)
+    this.#evidence = newEvidence(this.#totalsAt(this.#world.now()))
+  }
+
+  // Evidence.
+
+  /** A request has been read. Finds out whether its client has given up while it waited. */
+  checkClient(connection: Connection, work: Work, now: number): void {
+    if (!this.#isCheckDue(now) || connection.fd === undefined) return
+    if (this.#world.clientIsGone(connection.fd, true)) this.countAbandoned(work)
+  }
+
+  /**
+   * A request or its connection has ended. If the event loop is saturated, it may not
+   * poll for seconds, and would answer many clients without noticing that they have gone. So this
+   * checks those of the other running requests now and then.
+   */
+  sweep(connections: Iterable<Connection>): void {
+    const now = this.#world.now()
+    const before = this.#swept
+    if (now - before.now < standingQueueMs) return
+    this.#swept = { now, idleMs: this.#world.idleTime() }
+    if (!isSaturated(before, this.#swept)) return
+    let left = maxSweep
+    for (const connection of connections) {
+      const work = connection.lastWork
+      if (work?.state !== 'runs' || work.isAbandoned || work.hasResponse !== false) continue
+      if (connection.hasGivenUp) this.countAbandoned(work)
+      if (--left === 0) return
+    }
+  }
+
+  /**
+   * Whether to close an accepted connection unserved. `isGone`: the rule of `skipGone` says so. A
+   * client that has closed its side can never finish a TLS handshake, so that is skipped too.
+   */
+  skipsAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
+    const kind = this.httpAt(listener)
+    const world = this.#world
+    if (kind === undefined || !(isGone || kind === 'tls')) return isGone
+    const skips = isGone || (this.isOn && this.#skipRule !== 'none' && world.pollEnd(fd) !== 'open')
+    const isAbandoned = skips || (this.#isCheckDue(world.now()) && world.clientIsGone(fd, true))
+    // A health check connects and leaves without a word.
+    if (isAbandoned && world.hasUnreadBytes(fd)) {
+      this.requests++
+      this.countAbandoned()
+    }
+    return skips
+  }
+
+  #isCheckDue(now: number): boolean {
+    if (now - this.#checkedAt < checkIntervalMs && now - this.#hungUpAt > alertForMs) return false
+    this.#checkedAt = now
+    this.#moveWindow(now)
+    return true
+  }
+
+  #moveWindow(now: number): void {
+    if (!isWindowOver(this.#evidence, now, this.requests)) return
+    beginWindow(this.#evidence, this.#totalsAt(now))
+  }
+
+  #totalsAt(now: number): Totals {
+    return { now, requests: this.requests, hangUps: this.#hangUps, idleMs: this.#world.idleTime() }
+  }
+
+  /** A client has hung up before it was served. Each request counts once. */
+  countAbandoned(work?: Work): void {
+    if (work?.isAbandoned || !this.#parentUnderstands) return
+    if (work !== undefined) work.isAbandoned = true
+    const loop = this.#loop
+    const now = this.#world.now()
+    this.#moveWindow(now)
+    this.#hungUpAt = now
+    this.#hangUps++
+    const hasQueue = this.#queued.size + loop.book.queue.length > 0 || loop.anyWaitingNow()
+    this.schedule()
+    if (!this.#mayReorder || !noteHangUp(this.#evidence, this.#totalsAt(now), hasQueue)) return
+    this.#stoodAt = now
+    // At once: a turn of the event loop may take seconds now, and would start many more requests.
+    this.#reportLevel()
+  }
+
+  // The parent's commands.
+
+  onLifo(): void {
+    // Again if the parent repeats it: a program may have opened another port.
+    this.#listeners.forEach((listener) => {
+      if (this.httpAt(listener) !== undefined) {
+        this.#send({ type: 'queues', listener: listener.number })
+      }
+    })
+    // While the queue keeps the slots taken, a standing order would stay open and block all others.
+    this.#loop.feed({ type: 'decline' })
+    this.#isToldLifo = true
+    this.#turnOn()
+  }
+
+  onFifo(): void {
+    this.#isToldLifo = false
+    this.schedule()
+  }
+
+  /** Queues requests from now on, beginning with those that wait for a slot already. */
+  #turnOn(): void {
+    if (this.isOn) return
+    const [loop, world] = [this.#loop, this.#world]
+    this.isOn = true
+    this.#limit = initialLimit
+    this.#sampled = { at: world.now(), idleMs: world.idleTime() }
+    this.#cpu = { at: world.now(), waitedMs: world.coreWait(), hasRoom: false }
+    this.#sampleLater()
+    for (const connection of [...loop.book.queue] as Connection[]) {
+      for (const work of connection.waits.filter(isRequest)) {
+        loop.feed({ type: 'withdraw', connection, work })
+        this.add(connection, work)
+      }
+    }
+  }
+
+  /** The few requests that are left ask for their slots in order. */
+  #turnOff(): void {
+    this.isOn = false
+    this.#world.clearTimeout(this.#timer)
+    this.#running = []
+    for (const request of [...this.#queue.waiting, ...this.#queue.deferred]) {
+      if (this.withdraw(request.work)) this.#loop.ask(request.connection, request.work)
+    }
+  }
+
+  // The queue.
+
+  /**
+   * Connections were accepted for the queue. They count at once, so that the parent never orders
+   * more than `backlog` allows. Their requests are read in the next poll phase.
+   */
+  expect(count: number): void {
+    const world = this.#world
+    this.#expected += count
+    const expected = this.#expected
+    this.#reportLength()
+    world.setImmediate(() =>
+      world.setImmediate(() => {
+        // The others are silent so far, or within a TLS handshake.
+        this.#arrived = Math.max(this.#arrived, expected)
+        this.schedule()
+      }),
+    )
+  }
+
+  add(connection: Connection, work: Work): void {
+    const request = { connection, work, since: this.#world.now(), isDeferred: false }
+    this.#queue.waiting.push(request)
+    this.#queued.set(work, request)
+    connection.queued++
+    if (connection.lastWork === undefined && this.#arrived < this.#expected) this.#arrived++
+    this.schedule()
+  }
+
+  /** Takes a request out of the queue. Returns false if it is not there. */
+  withdraw(work: Work): boolean {
+    const request = this.#queued.get(work)
+    if (request === undefined) return false
+    remove(this.#queue, request)
+    this.#forget(request)
+    return true
+  }
+
+  /** A connection has ended, so none of its requests can start. */
+  withdrawAll(connection: Connection): void {
+    for (const { connection: its, work } of this.#queued.values()) {
+      if (connection.queued === 0) break
+      if (its === connection) this.withdraw(work)
+    }
+  }
+
+  /** The client of a waiting request has closed its side. Returns whether the request still runs. */
+  clientClosed(work: Work): boolean {
+    const request = this.#queued.get(work)
+    if (request === undefined) return false
+    if (request.isDeferred) return true
+    const { connection } = request
+    const hasGivenUp = connection.hasGivenUp
+    const fate = fateOf(this.#skipRule, { isSafe: work.isSafe === true, hasGivenUp })
+    if (hasGivenUp || fate === 'skip') this.countAbandoned(work)
+    markHungUp(this.#queue, request, fate, this.#world.now())
+    request.isDeferred = fate === 'defer'
+    if (request.isDeferred) return true
+    this.#forget(request)
+    connection.skip()
+    return false
+  }
+
+  #forget({ connection, work }: QueuedRequest): void {
+    this.#queued.delete(work)
+    connection.queued--
+    this.schedule()
+  }
+
+  /** Something has changed. Starts requests and reports in the check phase of this turn. */
+  schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#world.setImmediate(this.#inCheckPhase)
+  }
+
+  readonly #inCheckPhase = (): void => {
+    this.#isScheduled = false
+    if (this.isOn) this.#startRequests()
+    this.#reportLevel()
+    if (this.isOn && !this.#isToldLifo && this.#reportedLevel === 'off') this.#turnOff()
+    this.#reportLength()
+    const count = Math.min(MAX_COUNT, this.#hangUps - this.#reportedHangUps)
+    this.#reportedHangUps += count
+    if (count > 0) this.#send({ type: 'abandoned', count })
+  }
+
+  #startRequests(): void {
+    const world = this.#world
+    this.#countRunning()
+    // A request that is answered in the call still counts for this turn. So the loop polls for
+    // newer requests before it starts older ones.
+    while (this.#running.length < maxRunning(this.#limit)) {
+      const now = world.now()
+      const request = nextOf(this.#queue, now)
+      if (request === undefined || !this.#mayTakeSlot(now)) return
+      const { connection, work } = request
+      // The FIN that came with the request, or since, would be read only in the next turn.
+      if (!request.isDeferred && world.pollEnd(connection.fd as number) !== 'open') {
+        this.clientClosed(work)
+        continue
+      }
+      markStarted(this.#queue, request)
+      this.#forget(request)
+      this.#running.push({ request, since: now })
+      this.#isBacklogsTurn = true
+      this.#loop.ask(connection, work)
+    }
+  }
+
+  #countRunning(): void {
+    const countsFrom = this.#world.now() - countsForMs
+    this.#running = this.#running.filter(
+      ({ request: { connection, work }, since }) =>
+        work.state === 'runs' && connection.isOpen && since > countsFrom,
+    )
+  }
+
+  /** If slots are a limit, clients of other protocols get every second one, as at any other time. */
+  #mayTakeSlot(now: number): boolean {
+    const { book } = this.#loop
+    if (!hasFreeSlot(book)) return false
+    if (book.isOwed || (this.#isBacklogsTurn && !book.rules.stretches)) {
+      this.#isBacklogsTurn = false
+      const anyWait =
+        book.takesOrders &&
+        this.#listeners.some(
+          (listener) => this.httpAt(listener) === undefined && this.#world.isReadable(listener.fd),
+        )
+      this.#loop.feed({ type: 'looked', anyWait, now })
+    }
+    return canTakeSlot(book)
+  }
+
+  // Samples and reports. No timer runs outside an overload, so an idle kid stays idle.
+
+  #sampleLater(): void {
+    const timer = this.#world.setTimeout(this.#sample, sampleIntervalMs)
+    // A deferred request has no socket that would keep the process alive.
+    this.#timer = this.#queued.size > 0 ? timer : timer.unref()
+  }
+
+  readonly #sample = (): void => {
+    const world = this.#world
+    const [now, idleMs] = [world.now(), world.idleTime()]
+    const elapsedMs = now - this.#sampled.at
+    this.#countRunning()
+    const isFull = this.#running.length >= maxRunning(this.#limit)
+    this.#limit = nextLimit(this.#limit, {
+      elapsedMs,
+      idleMs: idleMs - this.#sampled.idleMs,
+      delayMs: elapsedMs - sampleIntervalMs,
+      isBinding: isFull && this.#queued.size > 0 && hasFreeSlot(this.#loop.book),
+      oldestMs: now - (this.#running[0]?.since ?? now),
+    })
+    this.#sampled = { at: now, idleMs }
+    if (now - this.#cpu.at >= cpuWindowMs) {
+      const waitedMs = world.coreWait()
+      const hasRoom = waitedMs - this.#cpu.waitedMs < (now - this.#cpu.at) * maxCpuWaitShare
+      this.#cpu = { at: now, waitedMs, hasRoom }
+    }
+    this.schedule()
+    this.#sampleLater()
+  }
+
+  #reportLevel(): void {
+    const now = this.#world.now()
+    if (now - oldestSince(this.#queue) >= standingQueueMs) this.#stoodAt = now
+    const isOverloaded = now - this.#stoodAt < drainedAfterMs
+    if (isOverloaded) this.#turnOn()
+    const level = !isOverloaded ? 'off' : this.#cpu.hasRoom ? 'grow' : 'on'
+    if (level === this.#reportedLevel) return
+    this.#reportedLevel = level
+    this.#send({ type: 'overload', level })
+  }
+
+  #reportLength(): void {
+    const count = Math.min(MAX_COUNT, lengthOf(this.#queue) + this.#expected - this.#arrived)
+    if (count === this.#reportedLength) return
+    this.#reportedLength = count
+    this.#send({ type: 'queued', count })
+  }
+
+  #send(status: Status): void {
+    this.#loop.feed({ type: 'tell', status })
+  }
+}
+
+/** Whether a piece of work is an HTTP request. All other work stays first in, first out. */
+export function isRequest(work: Work): boolean {
+  return work.isSafe !== undefined
+}
+
+function skipRuleOf({ serves, skipGone, given }: Inheritance['settings']): SkipRule {
+  if (serves.kind !== 'app') return skipGone === 'on' ? 'given up' : 'none'
+  // The default for a program is `off`, which is meant for the time outside an overload.
+  return skipGone === 'off' && given.includes('skipGone') ? 'none' : 'safe'
+}

@@ -1,0 +1,193 @@
+/** The decisions of an overloaded kid: when there is an overload, which request is next, and how many run. */
+
+import t from 'tap'
+import {
+  initialLimit,
+  maxRunning,
+  nextLimit,
+} from '../../../../src/kid/kernel/book/overload/concurrency-limit.js'
+import {
+  beginWindow,
+  isWindowOver,
+  newEvidence,
+  noteHangUp,
+} from '../../../../src/kid/kernel/book/overload/evidence.js'
+import {
+  fateOf,
+  lengthOf,
+  markHungUp,
+  markStarted,
+  newRequestQueue,
+  nextOf,
+  oldestSince,
+  type RequestQueue,
+  remove,
+} from '../../../../src/kid/kernel/book/overload/request-queue.js'
+import fc from '../../../fast-check.js'
+
+/** Plays `count` hang-ups at even intervals. Returns whether they ever proved an overload. */
+function isProved({ count = 50, gapMs = 60, requestsEach = 1, idleShare = 0, hasQueue = false }) {
+  const evidence = newEvidence({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+  for (let at = 1; at <= count; at++) {
+    const [now, requests] = [at * gapMs, at * requestsEach]
+    const totals = { now, requests, hangUps: at - 1, idleMs: now * idleShare }
+    if (isWindowOver(evidence, now, requests)) beginWindow(evidence, totals)
+    if (noteHangUp(evidence, { ...totals, hangUps: at }, hasQueue)) return true
+  }
+  return false
+}
+
+t.test('overload evidence: needs a standing queue and a real share of hang-ups', async (t) => {
+  const table = [
+    ['all clients hang up on a saturated event loop', {}, true],
+    ['all hang up while requests wait for a slot', { idleShare: 0.9, hasQueue: true }, true],
+    ['one in three hangs up', { requestsEach: 3 }, true],
+    ['five hang up on a slow server', { count: 5, gapMs: 2_000 }, true],
+    ['only four hang up', { count: 4, gapMs: 500 }, false],
+    ['one client in ten is odd', { requestsEach: 10 }, false],
+    ['all hang up, but nothing waits', { idleShare: 0.5 }, false],
+    ['many hang up in one moment', { gapMs: 1 }, false],
+    ['the hang-ups are minutes apart', { gapMs: 60_000, hasQueue: true }, false],
+  ] as const
+  for (const [title, facts, expected] of table) t.equal(isProved(facts), expected, title)
+})
+
+interface Request {
+  readonly name: string
+  readonly since: number
+}
+
+function queueOf(...times: number[]) {
+  const queue = newRequestQueue<Request>()
+  queue.waiting.push(...times.map((since, at) => ({ name: 'abcdefghijkl'.charAt(at), since })))
+  return queue
+}
+
+function startAll(queue: RequestQueue<Request>, now: number): string {
+  let names = ''
+  for (let next = nextOf(queue, now); next !== undefined; next = nextOf(queue, now)) {
+    markStarted(queue, next)
+    names += next.name
+  }
+  return names
+}
+
+t.test('request queue: the newest starts first, and deferred requests last in order', async (t) => {
+  const queue = queueOf(0, 1, 2, 3, 4, 5)
+  const [, b, c, , e] = queue.waiting as Request[]
+  markHungUp(queue, b as Request, 'defer', 10)
+  markHungUp(queue, c as Request, 'skip', 10)
+  markHungUp(queue, e as Request, 'defer', 10)
+  t.equal(startAll(queue, 20), 'fdabe')
+  t.equal(oldestSince(queue), Number.POSITIVE_INFINITY)
+})
+
+t.test('request queue: a client that outlasts the others gets every fourth start', async (t) => {
+  const play = (now: number) => {
+    const queue = queueOf(0, 0, 0, ...Array(7).fill(now))
+    markHungUp(queue, queue.waiting[0] as Request, 'skip', 2_000)
+    return startAll(queue, now)
+  }
+  t.equal(play(3_900), 'jihgfedcb', 'not while it may be about to hang up as well')
+  t.equal(play(4_000), 'jihbgfecd')
+})
+
+t.test('request queue: a beacon does not shorten the estimated client timeout', async (t) => {
+  const queue = queueOf(0, 2_000)
+  markHungUp(queue, queue.waiting[0] as Request, 'skip', 2_000)
+  markHungUp(queue, queue.waiting[0] as Request, 'defer', 2_001)
+  t.equal(queue.clientTimeoutMs, 2_000)
+})
+
+t.test('request queue: in every order of events, each request leaves exactly once', async (t) => {
+  const moves = ['arrive', 'start', 'skip', 'defer', 'withdraw', 'wait'] as const
+  const faults = new Set<string>()
+  let sequences = 0
+  const play = (sequence: readonly (typeof moves)[number][]) => {
+    const queue = newRequestQueue<Request>()
+    const inside = new Set<Request>()
+    let now = 0
+    const leave = (request: Request) => inside.delete(request) || faults.add('left twice')
+    const start = () => {
+      const next = nextOf(queue, now)
+      if (next === undefined) return
+      if (queue.deferred.includes(next) && queue.waiting.length > 0) faults.add('deferred first')
+      markStarted(queue, next)
+      leave(next)
+    }
+    for (const move of sequence) {
+      const [oldest] = queue.waiting
+      const any = queue.deferred[0] ?? oldest
+      if (move === 'arrive') {
+        const request = { name: '', since: now }
+        queue.waiting.push(request)
+        inside.add(request)
+      } else if (move === 'start') start()
+      else if (move === 'wait') now += 3_000
+      else if (move === 'withdraw' && any !== undefined) {
+        remove(queue, any)
+        leave(any)
+      } else if (move !== 'withdraw' && oldest !== undefined) {
+        markHungUp(queue, oldest, move, now)
+        if (move === 'skip') leave(oldest)
+      }
+      if (lengthOf(queue) !== inside.size) faults.add('wrong length')
+    }
+    for (let left = inside.size; left > 0; left--) start()
+    if (inside.size + lengthOf(queue) > 0) faults.add('never started')
+    sequences++
+  }
+  const extend = (sequence: (typeof moves)[number][]): void => {
+    if (sequence.length === 8) play(sequence)
+    else for (const move of moves) extend([...sequence, move])
+  }
+  extend(['arrive', 'arrive'])
+  t.strictSame([...faults], [])
+  t.equal(sequences, 6 ** 6)
+})
+
+t.test('fateOf: which requests of clients that have closed are skipped', async (t) => {
+  const fates = (['safe', 'given up', 'none'] as const).map((rule) =>
+    [true, false]
+      .flatMap((isSafe) => [true, false].map((hasGivenUp) => fateOf(rule, { isSafe, hasGivenUp })))
+      .join(' '),
+  )
+  t.strictSame(fates, ['skip skip defer defer', 'skip defer skip defer', 'defer defer defer defer'])
+})
+
+/** The limit after so many milliseconds of samples of one kind. */
+function limitAfter(totalMs: number, sample: object, value = initialLimit.value): number {
+  let limit = { ...initialLimit, value }
+  const usual = { elapsedMs: 20, idleMs: 0, delayMs: 10, isBinding: true, oldestMs: 0 }
+  for (let at = 0; at < totalMs; at += 20) limit = nextLimit(limit, { ...usual, ...sample })
+  return maxRunning(limit)
+}
+
+t.test('concurrency limit: follows the utilization of the event loop', async (t) => {
+  t.equal(limitAfter(20_000, {}, 100), 1, 'a saturated loop runs one request at a time')
+  t.ok(limitAfter(400, { idleMs: 20 }) > 400, 'an idle one soon runs hundreds')
+  t.equal(limitAfter(400, { idleMs: 20, isBinding: false }), 2, 'but only if requests wait')
+  t.equal(limitAfter(980, { idleMs: 20, oldestMs: 1_000 }), 4, 'and slowly if they take long')
+  t.equal(limitAfter(60, { delayMs: 500 }, 64), 8, 'a long delay halves it')
+  t.ok(limitAfter(600, { delayMs: 0 }) > 100, 'a loop that only polls is not saturated')
+})
+
+t.test('concurrency limit: is at least 1, and at most doubles in one sample', async (t) => {
+  const ms = fc.double({ min: 0, max: 60_000, noNaN: true })
+  const sample = fc.record({
+    elapsedMs: ms,
+    idleMs: ms,
+    delayMs: ms,
+    oldestMs: ms,
+    isBinding: fc.boolean(),
+  })
+  const holds = fc.property(fc.array(sample, { maxLength: 30 }), (samples) => {
+    let limit = initialLimit
+    return samples.every((each) => {
+      const before = limit.value
+      limit = nextLimit(limit, each)
+      return limit.value >= 1 && limit.value <= 2 * before
+    })
+  })
+  t.doesNotThrow(() => fc.assert(holds))
+})

@@ -1,0 +1,161 @@
+/** Traffic spikes in simulated time, with the real parent and the real kids: what clients get. */
+
+import t from 'tap'
+import { queuedInKids } from '../../../src/core/listeners/newest-first.js'
+import { step } from '../../../src/core/round.js'
+import type { CoreSettings } from '../../../src/core/settings.js'
+import { randomFrom } from '../../../src/tools/herd/statistics/random.js'
+import type { Part, Request } from '../../../src/tools/simulate/client.js'
+import { Server } from '../../../src/tools/simulate/server.js'
+import { stateFaults } from '../../core/invariants.js'
+import { settingsWith, still } from '../../core/scene.js'
+import fc from '../../fast-check.js'
+
+const wait = (lasts: number): Part => ({ does: 'wait', lasts })
+const compute = (lasts: number): Part => ({ does: 'compute', lasts })
+/** Two kids serve 50 of these per second. */
+const page = [wait(10), compute(20), wait(10), compute(20)]
+
+interface Spike {
+  readonly rate: number
+  readonly parts?: readonly Part[]
+  readonly settings?: Partial<CoreSettings>
+  /** The share of clients that wait for ever. The others hang up after 2 s. */
+  readonly patient?: number
+  readonly seed?: number
+  readonly meanwhile?: (server: Server) => void
+}
+
+const [spikeMs, afterMs, timeoutMs] = [20_000, 6_000, 2_000]
+
+/** Plays a spike, and then a load of 20 per second. */
+function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }: Spike) {
+  const random = randomFrom(seed)
+  const sent = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
+  const seen = { maxQueued: 0, switches: 0, faults: new Set<string>(), lost: 0 }
+  const all = { startKids: 2, maxKids: 2, ...still(2), slots: 100, pressure: true, ...settings }
+  const server: Server = new Server(settingsWith({ kidEndsConnections: true, ...all }), {
+    cores: 4,
+    serves(request) {
+      const client = sent.get(request)
+      if (client === undefined) return
+      const latency = server.now - client.at
+      if (client.isPatient || latency <= timeoutMs) client.latency = latency
+    },
+    ended(_, fate) {
+      if (fate === 'lost' || fate === 'abandoned') seen.lost++
+    },
+    step(state, event, now) {
+      const effects = step(state, event, now)
+      seen.maxQueued = Math.max(seen.maxQueued, queuedInKids(state))
+      for (const effect of effects) {
+        if (effect.type === 'newestFirst') seen.switches++
+        if (effect.type === 'kill' && effect.reason !== 'asked') seen.faults.add(effect.detail)
+      }
+      if (event.type === 'reaped') for (const fault of stateFaults(state)) seen.faults.add(fault)
+      return effects
+    },
+  })
+  server.run(1_000)
+  const begin = server.now
+  for (let at = 0; at < spikeMs + afterMs; ) {
+    server.clock.after(at, () => {
+      const request = { after: 0, parts }
+      const client = server.connect(0, [request])
+      const isPatient = random() < patient
+      if (client === undefined) return
+      sent.set(request, { at: server.now, isPatient })
+      if (!isPatient) server.clock.after(timeoutMs, () => server.hangUp(client))
+    })
+    at += (-Math.log(1 - random()) * 1_000) / (at < spikeMs ? rate : 20)
+  }
+  meanwhile?.(server)
+  server.run(begin + 120_000)
+  for (const fault of stateFaults(server.parent.state)) seen.faults.add(fault)
+  const clients = [...sent.values()].map((client) => ({ ...client, at: client.at - begin }))
+  const latencies = clients
+    .filter(({ at }) => at >= 5_000 && at < spikeMs)
+    .flatMap(({ latency }) => latency ?? [])
+    .sort((a, b) => a - b)
+  const failed = clients.filter(({ latency }) => latency === undefined)
+  return {
+    ...seen,
+    faults: [...seen.faults],
+    state: server.parent.state,
+    goodput: (1_000 * latencies.length) / (spikeMs - 5_000),
+    p50: latencies[latencies.length >> 1] ?? Number.NaN,
+    failedLater: failed.filter(({ at }) => at >= spikeMs + 2_000).length,
+    failedPatient: failed.filter(({ isPatient }) => isPatient).length,
+    failed: failed.length,
+  }
+}
+
+t.test('simulated spike: goodput stays near capacity, and recovers at once', async (t) => {
+  const table = [
+    ['a page that computes, twice the capacity', { rate: 100 }, 50, 260],
+    ['a page that computes, five times the capacity', { rate: 250 }, 50, 260],
+    ['a page without a pause', { rate: 200, parts: [compute(20)] }, 100, 110],
+    ['a slow database', { rate: 400, parts: [wait(200), compute(10)] }, 200, 850],
+    ['one slot', { rate: 100, settings: { slots: 1 } }, 33, 260],
+    ['an unknown backlog length', { rate: 250, settings: { depthKnown: [false] } }, 50, 260],
+  ] as const
+  for (const [title, spike, capacity, maxP50] of table) {
+    const { goodput, p50, failedLater, faults, state, switches } = play(spike)
+    t.ok(goodput >= 0.85 * capacity, `${title}: goodput ${goodput} of ${capacity}`)
+    t.ok(p50 <= maxP50, `${title}: p50 ${p50} ms`)
+    t.strictSame({ failedLater, faults, switches }, { failedLater: 0, faults: [], switches: 2 })
+    t.ok(state.counters.gaveUp > 0)
+  }
+})
+
+t.test('simulated spike: with queueOrder fifo, goodput collapses', async (t) => {
+  const { goodput, switches } = play({ rate: 250, settings: { queueOrder: 'fifo' } })
+  t.ok(goodput < 10, `${goodput} of 50`)
+  t.equal(switches, 0)
+})
+
+t.test('simulated spike: without enough hang-ups, requests stay in order', async (t) => {
+  t.match(play({ rate: 100, patient: 1 }), { switches: 0, maxQueued: 0, failed: 0 })
+  t.match(
+    play({ rate: 100, patient: 0.95 }),
+    { switches: 0, failedPatient: 0 },
+    'a few odd clients',
+  )
+  t.match(play({ rate: 20, parts: [wait(3_000)] }), { switches: 0 }, 'a slow app without a queue')
+})
+
+t.test('simulated spike: every patient client is served, whatever else happens', async (t) => {
+  const event = fc.record({
+    at: fc.integer({ min: 1_000, max: spikeMs }),
+    what: fc.constantFrom('reload', 'recycle', 'kill', 'stop'),
+  })
+  const spike = fc.record({
+    seed: fc.integer({ min: 1, max: 1e6 }),
+    rate: fc.constantFrom(70, 100, 150),
+    slots: fc.constantFrom(1, 4, 100),
+    backlog: fc.constantFrom(40, 2_048),
+    events: fc.array(event, { maxLength: 3 }),
+  })
+  const holds = fc.property(spike, ({ seed, rate, slots, backlog, events }) => {
+    const meanwhile = ({ clock, parent }: Server) => {
+      for (const { at, what } of events) {
+        clock.after(at, () => {
+          const [kid] = parent.state.kids.keys()
+          if (what === 'stop') parent.stop(true)
+          else if (what === 'reload') parent.tell({ type: what, settings: parent.state.settings })
+          else if (kid !== undefined) parent.tell({ type: what, kid })
+        })
+      }
+    }
+    const settings = { slots, backlog, stopTimeout: 90_000 }
+    const found = play({ seed, rate, patient: 0.2, settings, meanwhile })
+    const kills = events.some(({ what }) => what === 'kill')
+    if (found.faults.length > 0) throw new Error(found.faults.join('; '))
+    if (found.maxQueued > backlog) throw new Error(`${found.maxQueued} were queued`)
+    if (found.state.phase === 'running' && found.state.isNewestFirst) throw new Error('never ends')
+    if (found.failedPatient > (kills ? found.lost : 0)) {
+      throw new Error(`${found.failedPatient} patient clients were not served`)
+    }
+  })
+  t.doesNotThrow(() => fc.assert(holds, { numRuns: Number(process.env.RUNS ?? 12) }))
+})
