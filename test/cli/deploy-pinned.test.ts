@@ -22,6 +22,17 @@ test('after a failed reload, replacement kids start from the old release', async
   await run.stop(t)
 })
 
+test('after a failed upgrade with reloadStep 0, the old release starts again', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(['--reload-step', '0', '--upgrade', 'on', ...oneKid])
+  site.link('two', broken)
+  t.match(await site.ctl('upgrade'), /^1: /)
+  await run.logged(/^reloaded: /)
+  t.equal(await run.ask(), 'one')
+  await run.stop(t)
+})
+
 test('a moved symlink is logged once, and followed when the release is deleted', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
@@ -82,6 +93,7 @@ test('after a failed deploy in place, the kids are kept until a reload succeeds'
   const run = await site.start(['--kids', '1', '--max-connections', '3', 'shop/server.js'])
   site.write('shop', broken)
   t.match(await site.ctl('reload'), /^1: reload failed/)
+  await run.logged(/^the code in .*shop was rejected/)
   for (let request = 0; request < 10; request++) t.equal(await run.ask(), 'one')
   t.equal((await site.status()).counters.spawns, 2, 'only the reload has started a kid')
   t.match(await site.ctl('status'), /the code on disk was rejected: no kid is started or recycled/)

@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { reasonOf, UsageError } from '../../errors.js'
+import { isRestorable } from '../../parent/loop/releases.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 import { Heir } from './heir.js'
 import type { PidFile } from './pid-file.js'
@@ -70,12 +71,24 @@ export class Upgrade {
       pidFile?.takeBack()
       const then = server.isEnding ? '' : '; this parent goes on'
       server.log.error(`upgrade failed: ${reasonOf(error)}${then}`)
-      if (this.#hasVacated && !server.isEnding) void server.reload()
+      if (this.#hasVacated && !server.isEnding) void this.#restartKids().catch(() => {})
       throw error
     } finally {
       this.#heir = undefined
       this.#hasVacated = false
     }
+  }
+
+  /** Starts kids again after a failed upgrade. If they do not come up, the log says why. */
+  #restartKids(): Promise<void> {
+    const server = this.#server
+    const { parent, reloads } = server
+    const release = parent?.releases.of(parent.state.generations.current)
+    // A reload would follow the symlink to the release that has just failed.
+    if (release === undefined || !isRestorable(release) || reloads.changes.isAsked('reload')) {
+      return server.reload()
+    }
+    return reloads.changes.ask('rollback', (signal) => reloads.restore(release, signal))
   }
 
   async #handOver(files: readonly string[], pidFile: PidFile | undefined): Promise<void> {

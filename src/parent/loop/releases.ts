@@ -109,12 +109,18 @@ export class Releases {
    * Notes that a reload of `directory` has failed. Returns whether the next kid would load that
    * code all the same, as after a deploy in place.
    */
-  reject({ generations }: State, directory: string): boolean {
+  reject({ generations, kids }: State, directory: string): boolean {
     const entry = this.#get(generations.current)
     const { release } = entry
     entry.rejected = directory
     const followed = whyNotPinned(release) && nextDirectory(release)
-    return (followed ?? release.directory) === directory
+    if ((followed ?? release.directory) !== directory) return false
+    if ([...kids.values()].some(({ stage }) => stage === 'up')) {
+      this.#log(
+        `the code in ${directory} was rejected: no kid is started or recycled until a reload succeeds`,
+      )
+    }
+    return true
   }
 
   /** The release before a generation. @throws UsageError if it cannot be restored */
@@ -149,14 +155,23 @@ export class Releases {
   }
 }
 
-/** @throws UsageError if kids of this release would start from another one */
-export function checkRestorable({ directory, link, options, paths }: Release): void {
+/** Whether a new generation could start from this release. */
+export function isRestorable(release: Release): boolean {
+  return whyNotRestorable(release) === undefined
+}
+
+/** @throws UsageError if it could not */
+export function checkRestorable(release: Release): void {
+  const why = whyNotRestorable(release)
+  if (why !== undefined) throw refusal(why)
+}
+
+function whyNotRestorable({ directory, link, options, paths }: Release): string | undefined {
   if (!existsSync(directory) || paths.areGone()) {
-    throw refusal(`the previous release, ${directory}, has been deleted`)
+    return `the previous release, ${directory}, has been deleted`
   }
-  if (options.pinRelease === 'off' && paths.haveMoved()) {
-    throw refusal(`with pinRelease off, kids always follow ${link}`)
-  }
+  const follows = options.pinRelease === 'off' && paths.haveMoved()
+  return follows ? `with pinRelease off, kids always follow ${link}` : undefined
 }
 
 function refusal(why: string): UsageError {

@@ -52,6 +52,11 @@ const rows: readonly (readonly [under: string, asked: string, happens: string])[
   ['a reload that starts kids', 'reload begun reload more end', 'reload1 reload2'],
   ['a reload that starts kids', 'reload begun reload more end begun', 'reload1 reload2 more3'],
 
+  ['a reload', 'reload reload rollback end end', 'reload1 reload2 rollback3'],
+  ['a reload', 'reload reload rollback reload end end', 'reload1 rollback3 reload4'],
+  ['a reload', 'reload rollback park end', 'reload1'],
+  ['a rollback', 'rollback more begun', 'rollback1 more2'],
+
   ['an upgrade', 'upgrade reload', 'upgrade1'],
   ['an upgrade', 'upgrade reload fail', 'upgrade1 reload2'],
   ['an upgrade', 'upgrade more', 'upgrade1 more2'],
@@ -79,7 +84,7 @@ for (const [under, asked, happens] of rows) {
       else {
         const name = `${word}${++number}`
         if (word === 'more') turns.afterReloads(() => happened.push(name))
-        else void turns.ask(word as 'reload' | 'upgrade', change(name))
+        else void turns.ask(word as 'reload' | 'rollback' | 'upgrade', change(name))
       }
       await settled()
     }
