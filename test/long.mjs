@@ -62,6 +62,9 @@ export const long = [
   // Apps that work after their responses, and those that can run only once.
   'test/process/afterwards.test.ts',
   'test/cli/runs-once.test.ts',
+  // A program's output, and servers in trouble, as their users see them.
+  'test/cli/app-output.test.ts',
+  'test/cli/health.test.ts',
   // What the simulated server predicts.
   'test/tools/simulate/queues.test.ts',
   'test/cli/simulate.test.ts',

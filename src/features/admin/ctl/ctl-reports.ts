@@ -54,7 +54,7 @@ export function serverText(report: ServerReport): string {
       'server',
       `${report.name && `${report.name}, `}${report.url || 'no clients'}, pid ${report.pid}`,
     ],
-    ['phase', `${report.phase}, started ${age(now - report.startedAt)} ago`],
+    ['phase', `${phaseText(report)}, started ${age(now - report.startedAt)} ago`],
     ['generation', `${report.generation} ${since}; ${reloaded}`],
     ...releaseLines(report.release),
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
@@ -64,6 +64,7 @@ export function serverText(report: ServerReport): string {
     ['accepted', `${counters.accepted}; ${rate(1)} now, ${rate(10)} in 10 s, ${rate(60)} in 60 s`],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
     ['abandoned', `${counted(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
+    ...crashLines(report),
     ['killed', kills.join(', ') || 'no kid'],
     ['parent', `${size(report.rss)} resident, ${percent(report.load)} of a processor`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
@@ -87,6 +88,31 @@ function releaseLines(release: ServerReport['release']): [string, string][] {
     lines.push(['on disk', `the code on disk was rejected: ${consequence}`])
   } else if (next !== undefined) lines.push(['on disk', `${next}, which a reload will deploy`])
   return lines
+}
+
+function phaseText({ phase, failing }: ServerReport): string {
+  return failing ? 'failing' : phase
+}
+
+/** Servers of older releases count no crashes. */
+function crashLines({ crashes, now }: ServerReport): [string, string][] {
+  if (crashes === undefined) return []
+  const { count, last } = crashes
+  if (last === undefined) return [['crashes', 'none']]
+  const error = last.message ? `: ${last.message}` : ''
+  const when = `the last at ${clock(last.at, now)}`
+  return [['crashes', `${count}; ${when}, kid ${last.kid} ended ${last.how}${error}`]]
+}
+
+/** How much of an error `list` shows. `status` has all of it. */
+const maxListedError = 60
+
+function lastCrashText({ crashes, now }: ServerReport): string {
+  const last = crashes?.last
+  if (last === undefined) return '-'
+  const error = last.message || `ended ${last.how}`
+  const short = error.length > maxListedError ? `${error.slice(0, maxListedError)}...` : error
+  return `${clock(last.at, now)} ${short}`
 }
 
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
@@ -203,11 +229,13 @@ export function serversText(reports: readonly ServerReport[]): string {
     [
       { title: 'pid', right, text: ({ pid }) => `${pid}` },
       { title: 'name', text: ({ name }) => (name === '' ? '-' : name) },
-      { title: 'phase', text: ({ phase }) => phase },
+      { title: 'phase', text: phaseText },
       { title: 'up', right, text: ({ now, startedAt }) => age(now - startedAt) },
       { title: 'kids', right, text: ({ kids }) => `${kids.length}` },
       { title: 'conn/s', right, text: ({ rates }) => `${rates[10].accepted}` },
       { title: 'address', text: ({ url }) => url || 'no clients' },
+      { title: 'crashes', right, text: ({ crashes }) => `${crashes?.count ?? '-'}` },
+      { title: 'last crash', text: lastCrashText },
     ],
     reports,
   )

@@ -94,6 +94,7 @@ export function metricsOf(
     ['counter', 'orders_failed_total', 'Orders whose accept failed for lack of a resource.', counters.failed],
     ['counter', 'spawns_total', 'Kids that were spawned.', counters.spawns],
     ['counter', 'deaths_total', 'Kids that have ended.', counters.deaths],
+    ['counter', 'crashes_total', 'Kids that have crashed or failed to start.', report.crashes?.count ?? 0],
     ['counter', 'kills_total', 'Kids that were killed, by reason.', by('reason', Object.entries({ ...noKills, ...counters.kills }))],
     ['counter', 'meddled_total', 'How often a kid had changed a listener.', counters.meddled],
     ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', by('why', Object.entries(report.clients))],

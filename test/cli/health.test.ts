@@ -1,0 +1,85 @@
+/** A server in trouble shows it: readiness, crashes, and kids that are stopped with SIGSTOP. */
+
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { Control } from '../../src/features/admin/ctl/ctl-client.js'
+import { serversText } from '../../src/features/admin/ctl/ctl-reports.js'
+import type { ServerReport } from '../../src/features/admin/report/report.js'
+import { freePort, shortDirectory } from '../harness/places.js'
+import { patience, signal, until } from '../harness/processes.js'
+import { serve } from '../harness/run.js'
+import { written } from './steering.js'
+
+const app = `const { existsSync } = require('node:fs')
+if (existsSync(__dirname + '/down')) throw new Error('no database')
+require('node:http').createServer((request, response) => {
+  if (request.url === '/crash') return setTimeout(() => { throw new TypeError('the order has no total') })
+  response.setHeader('connection', 'close').end(String(process.pid))
+}).listen(0)`
+
+async function start(t: Test, ...flags: string[]) {
+  const directory = shortDirectory(t)
+  const [program = '', socket = '', down = ''] = ['app.cjs', 'control', 'down'].map((name) =>
+    join(directory, name),
+  )
+  writeFileSync(program, app)
+  const status = `127.0.0.1:${await freePort()}`
+  const run = await serve(t, ['--control', socket, '--status', status, ...flags, program])
+  const [address] = (await run.ready()).addresses
+  const get = async (url: string) => {
+    const response = await fetch(`http://${url}`, { signal: AbortSignal.timeout(patience) })
+    return `${response.status} ${await response.text()}`
+  }
+  return {
+    run,
+    down,
+    control: new Control(socket, patience),
+    request: (path = '/') => get(`${address}${path}`),
+    admin: (path: string) => get(`${status}${path}`),
+  }
+}
+
+test('a crash is shown with its error, which the status address hides', async (t) => {
+  const { run, control, request, admin } = await start(t)
+  await written(control, 'reload')
+  t.match(await written(control, 'status'), /\ncrashes +none\n/, 'a reload is no crash')
+  await t.rejects(request('/crash'))
+  await run.logged(/^Node\.js v/)
+  t.match(await request(), /^200 /)
+  const error = 'TypeError: the order has no total'
+  t.match(await written(control, 'status'), `ended with exit code 1: ${error}\n`)
+  const report = await control.get<ServerReport>('/status')
+  t.match(serversText([report]), new RegExp(` 1 +\\d\\d:\\d\\d:\\d\\d ${error}\n`))
+  t.match(await admin('/status'), '"crashes":{"count":1,"last":{"at":')
+  t.notMatch(await admin('/status'), /no total|projects/)
+  t.match(await admin('/metrics'), '\npreforkd_crashes_total 1\n')
+  await run.stop(t)
+})
+
+test('a server whose kids cannot start is not ready, until one is up again', async (t) => {
+  const { run, down, control, request, admin } = await start(t)
+  writeFileSync(down, '')
+  await t.rejects(request('/crash'))
+  await run.logged(/ ended with exit code 1/, 2)
+  t.equal(await admin('/readyz'), '503 the server has no kid, and none can start\n')
+  t.match(await admin('/healthz'), /^200 /)
+  t.match(serversText([await control.get<ServerReport>('/status')]), ' failing ')
+  rmSync(down)
+  t.match(await request(), /^200 /)
+  t.equal(await admin('/readyz'), '200 ready\n')
+  await run.stop(t)
+})
+
+test('a client is served although every kid is stopped with SIGSTOP', async (t) => {
+  const { run, request } = await start(t, '--kids', '2')
+  await until(() => run.kids.length === 2, 'both kids')
+  const stopped = run.kids
+  for (const pid of stopped) await signal(pid, 'SIGSTOP')
+  const [code, pid] = (await request()).split(' ')
+  t.equal(code, '200')
+  t.notOk(stopped.includes(Number(pid)))
+  await run.logged(/^killed kid \d+: accept timeout: .* no other kid can take the clients/)
+  run.signal('SIGQUIT')
+  await run.end(t)
+})
