@@ -15,9 +15,12 @@ const mayAskForRoot: Readonly<Record<string, string>> = {
   'faults/needs.ts': 'rows are skipped by these',
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
   'features/logs/log-file.test.ts': 'skips one test as root, and one as another user',
-  'cli/several.test.ts': 'root becomes an ordinary user',
+  'compare/proxies.ts': 'a benchmark',
   'system/identity.test.ts': 'any user but root will do',
 }
+
+/** A reason to skip, or root that becomes an ordinary user. */
+const isHarmless = /needs root|\? \{ uid: /
 
 test('no test does more as root without being skipped for other users', async (t) => {
   const asks =
@@ -27,7 +30,7 @@ test('no test does more as root without being skipped for other users', async (t
     .flatMap((file) =>
       readFileSync(join(root, 'test', file), 'utf8')
         .split('\n')
-        .filter((line) => asks.test(line) && !line.includes('needs root'))
+        .filter((line) => asks.test(line) && !isHarmless.test(line))
         .map((line) => `${file}: ${line.trim()}`),
     )
   t.strictSame(found, [], "use { skip: 'needs root' }, or give the reason in mayAskForRoot")

@@ -110,6 +110,7 @@ function folderFor(t: Test, page: string): string {
     writeFileSync(file, `export default ${JSON.stringify(options)}\n`)
   }
   mkdirSync(join(folder, 'run/app'), { recursive: true })
+  mkdirSync(join(folder, 'var/log'), { recursive: true })
   return folder
 }
 
@@ -117,7 +118,7 @@ async function run(t: Test, { page, text }: Block): Promise<string> {
   const folder = folderFor(t, page)
   const srv = join(folder, 'srv')
   // Where the page says /srv, it is ours.
-  const moved = text.replaceAll(/(?<![\w.])\/(srv|etc|run)\//g, `${folder}/$1/`)
+  const moved = text.replaceAll(/(?<![\w.])\/(srv|etc|run|var)\//g, `${folder}/$1/`)
   // Whatever still has the output of the shell at its end would be waited for.
   const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${moved}`
   const env = {

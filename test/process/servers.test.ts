@@ -102,7 +102,7 @@ withNewServer(
 
 withNewServer(
   'a server that ends at once cannot start, and what it said is in the error',
-  given({ server: 'sh -c "echo no such thing >&2; exit 3"', kids: 1 }),
+  given({ server: 'sh -c "echo no such thing >&2; exit 3"', kids: 1, mayLog: [/^no such thing$/] }),
   async (t, served) => {
     await t.rejects(served.server.start(), { name: 'KidError', message: /no such thing/ })
   },
