@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { until } from '../harness/processes.js'
+import { Run } from '../harness/run.js'
 import { app, Site } from './releases.js'
 
 const release = (name: string) => ({ 'server.js': app(`'${name}'`) })
@@ -19,6 +20,18 @@ test('after a failed reload, replacement kids start from the old release', async
   const [current, next] = [site.path('one'), site.path('two')]
   t.match((await site.status()).release, { current, next, rejected: true, frozen: false })
   t.match(await site.ctl('status'), `the code on disk was rejected`)
+  await run.stop(t)
+})
+
+test('HUP logs why it refuses a release without the program', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = new Run(t, ['--control', site.path('control'), ...oneKid], { cwd: site.root })
+  await run.ready()
+  site.link('two', { 'other.js': '' })
+  run.signal('SIGHUP')
+  await run.logged(/^no reload: .*server\.js /)
+  t.match(await site.status(), { reloadsFailed: 1, release: { rejected: true } })
   await run.stop(t)
 })
 

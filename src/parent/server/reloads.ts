@@ -224,7 +224,10 @@ export class Reloads {
       this.#life.check(options)
     } catch (error) {
       // The code on disk cannot run, which is known without starting a kid.
-      if (error instanceof KidError) parent.rejectDirectory(pinRelease(options).directory)
+      if (error instanceof KidError) {
+        this.refuse(reasonOf(error))
+        parent.rejectDirectory(pinRelease(options).directory)
+      }
       throw error
     }
     return parent
