@@ -18,6 +18,8 @@ const hurriedTimersMs = 2_000
 const maxCountedTimers = 1_000
 /** The process computes if its threads are busy for this share of the time. */
 const minBusyShare = 0.2
+/** On a busy machine any activity looks like a computation, so only a long one is logged as cut. */
+const minLoggedBusyPolls = 10
 
 /** Requests to the system for files, names and connections. */
 const isRequest = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
@@ -93,18 +95,20 @@ export class UnfinishedWork {
 
   /** Returns the I/O and the computation that are still going on at the deadline. */
   async #waitForWork(): Promise<Work[]> {
+    let busyPolls = 0
     for (;;) {
       // Only the pause is measured, because polling takes CPU time itself.
       const busyBefore = busyTime()
       const since = performance.now()
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref())
       const busyShare = (busyTime() - busyBefore) / (performance.now() - since)
-      const isComputing = busyShare > minBusyShare || hasBusyThread()
-      const work = this.#pendingIo(since)
-      // On a busy machine any activity looks like this, so name it only if nothing else is left.
-      if (isComputing && work.length === 0) work.push(one('a computation'))
-      if (performance.now() >= this.#kid.workDeadline) return work
-      if (work.length === 0 && !this.#awaitsChild() && !this.#awaitsTimer()) return []
+      busyPolls = busyShare > minBusyShare || hasBusyThread() ? busyPolls + 1 : 0
+      const io = this.#pendingIo(since)
+      if (performance.now() >= this.#kid.workDeadline) {
+        return io.length === 0 && busyPolls >= minLoggedBusyPolls ? [one('a computation')] : io
+      }
+      const isIdle = io.length === 0 && busyPolls === 0
+      if (isIdle && !this.#awaitsChild() && !this.#awaitsTimer()) return []
     }
   }
 
