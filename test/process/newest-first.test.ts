@@ -1,0 +1,301 @@
+/** Real servers whose clients give up in a queue: in which order requests run, and which never do. */
+
+import { writeFileSync } from 'node:fs'
+import { connect as connectHttp2, constants } from 'node:http2'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Test } from 'tap'
+import { ask, bodyOf, Connection } from '../clients/http.js'
+import { placeOf, portOf, type Where } from '../clients/tcp.js'
+import { shortDirectory } from '../harness/places.js'
+import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
+import { makeCertificate } from './certificates.js'
+
+/** How long impatient clients wait. One that closes sooner may be a beacon. */
+const timeoutMs = 300
+const mayLog = [/^overload /, /^overload is over/]
+const logs = [/^overload goes on: clients are giving up/]
+
+const program = { app: fixture('listening/queues.js'), slots: 1 }
+const handler = { handler: fixture('apps/queues.js'), protocol: 'http' } as const
+
+const releases = new WeakMap<Test, string>()
+
+/** A server of one kid with one slot, which `/hold` keeps until `release` is called. */
+function server(options: ServerOptions | ((directory: string) => ServerOptions)) {
+  return (t: Test): ServerOptions => {
+    const directory = shortDirectory(t)
+    const given = typeof options === 'function' ? options(directory) : options
+    const RELEASE = join(directory, 'release')
+    releases.set(t, RELEASE)
+    return { kids: 1, mayLog, ...given, env: { RELEASE, ...given.env } }
+  }
+}
+
+const release = (t: Test) => writeFileSync(releases.get(t) as string, '')
+
+function waiting(served: Served, count: number): Promise<void> {
+  const isSo = () => served.server.status().kids[0]?.waiting === count
+  return served.until(isSo, `${count} requests to wait in the kid`)
+}
+
+/** Takes the slot, and has clients give up behind it. `/oldest` goes on waiting. */
+async function overload(served: Served, where: Where = served) {
+  const kept = Array.from({ length: 12 }, () => new Connection(where))
+  await Promise.all(kept.map((connection) => connection.ask('/')))
+  const [holder, oldest, ...impatient] = kept as [Connection, Connection, ...Connection[]]
+  const answers = [holder.ask({ path: '/hold', headers: { Connection: 'close' } })]
+  await served.until(() => served.server.status().kids[0]?.label.includes('/hold') === true)
+  answers.push(oldest.ask({ path: '/oldest', headers: { Connection: 'close' } }))
+  await Promise.all(
+    impatient.map(async (connection, at) => {
+      void connection.ask('/impatient')
+      await delay(timeoutMs + 60 * at)
+      await connection.leave()
+    }),
+  )
+  return answers
+}
+
+async function newestFirst(served: Served, where: Where = served, left = 1) {
+  const answers = await overload(served, where)
+  await served.until(() => served.server.status().newestFirst, 'newest first')
+  await waiting(served, left)
+  return answers
+}
+
+const ways = {
+  'a program': program,
+  'a handler module': handler,
+  'a program on a Unix socket': (at: string) => ({ ...program, listen: `unix:${at}/s` }),
+  'a program behind TLS': (at: string) => {
+    const { cert, key } = makeCertificate(at)
+    return { ...program, listen: '127.0.0.1:0?tls', tlsCert: cert, tlsKey: key }
+  },
+}
+
+for (const [way, options] of Object.entries(ways)) {
+  withServer(
+    `newest first, ${way}: waiting clients come first, then webhooks; a GET that is gone never runs`,
+    (t) => ({ ...server(options)(t), logs }),
+    async (t, served) => {
+      const where = { ...placeOf(served), secure: way.includes('TLS') }
+      const answers = await newestFirst(served, where)
+      const [webhook, gone, pipeline] = [1, 2, 3].map(() => new Connection(where)) as [
+        Connection,
+        Connection,
+        Connection,
+      ]
+      await webhook.connected
+      webhook.socket.end('POST /webhook HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\npaid')
+      await waiting(served, 2)
+      answers.push(pipeline.ask('/p1'), pipeline.ask({ path: '/p2', body: 'x' }))
+      await waiting(served, 3)
+      answers.push(ask(where, '/newest'))
+      await waiting(served, 4)
+      void gone.ask('/gone')
+      await waiting(served, 5)
+      await delay(timeoutMs)
+      await gone.leave()
+      await waiting(served, 4)
+      release(t)
+      const statuses = (await Promise.all(answers)).map(({ status }) => status)
+      t.strictSame(statuses, Array(5).fill(200))
+      await Promise.all([pipeline.leave(), webhook.closed])
+      await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
+      t.equal(await bodyOf(where, '/started'), 'hold newest p1 p2=x oldest webhook=paid')
+      t.equal(served.counters.gaveUp, 11)
+    },
+  )
+}
+
+withServer(
+  'newest first: with skipGone off, the requests of clients that have gone run last',
+  server({ ...program, skipGone: 'off' }),
+  async (t, served) => {
+    const answers = await overload(served)
+    await served.until(() => served.server.status().newestFirst, 'newest first')
+    release(t)
+    await Promise.all(answers)
+    await served.until(() => !served.server.status().newestFirst, 'the queue to have drained')
+    t.match(await bodyOf(served, '/started'), /^hold oldest( impatient)+$/)
+    t.equal(served.counters.skipped, 0)
+  },
+)
+
+for (const options of [{ queueOrder: 'fifo' }, { maxOrders: 1 }] as const) {
+  withServer(
+    `newest first: ${JSON.stringify(options)} keeps the order, and still counts who gives up`,
+    server({ ...handler, ...options }),
+    async (t, served) => {
+      const answers = await overload(served)
+      await served.counts(t, { gaveUp: 10 })
+      answers.push(ask(served, '/newest'))
+      await served.until(() => served.server.status().listeners[0]?.waiting === 1)
+      t.equal(served.server.status().newestFirst, false)
+      release(t)
+      await Promise.all(answers)
+    },
+  )
+}
+
+const timeouts = {
+  'a program': { ...program, env: { TIMEOUTS: '1' } },
+  'a handler module': { ...handler, requestTimeout: 300, headersTimeout: 300 },
+}
+
+for (const [way, options] of Object.entries(timeouts)) {
+  withServer(
+    `newest first, ${way}: the wait counts against no timeout, but a slow body still does`,
+    server(options),
+    async (t, served) => {
+      const answers = await newestFirst(served)
+      answers.push(ask(served, { path: '/upload', body: Buffer.alloc(2_000_000, 'x') }))
+      const slow = new Connection(served)
+      const stalled = slow.ask({ method: 'POST', path: '/slow', headers: { 'Content-Length': '9' } })
+      await waiting(served, 3)
+      await delay(2 * timeoutMs)
+      t.equal(served.server.status().kids[0]?.waiting, 3, 'all still wait')
+      release(t)
+      const statuses = (await Promise.all(answers)).map(({ status }) => status)
+      t.strictSame(statuses, [200, 200, 200])
+      t.not((await stalled).status, 200)
+      t.not((await stalled).failed, 'timeout')
+      await slow.leave()
+    },
+  )
+}
+
+withServer(
+  'newest first: a reload, and then a stop, serve the queue of the draining kid',
+  server(program),
+  async (t, served) => {
+    const answers = await newestFirst(served)
+    for (const path of ['/a', '/b']) answers.push(ask(served, path))
+    await waiting(served, 3)
+    await served.server.reload(undefined, { force: true })
+    const stopped = served.server.stop()
+    await served.until(() => served.server.status().phase === 'leaving')
+    release(t)
+    t.strictSame(
+      (await Promise.all(answers)).map(({ text }) => text),
+      ['/hold', '/oldest', '/a', '/b'],
+    )
+    await stopped
+  },
+)
+
+withServer(
+  'newest first: kids queue no more than backlog, and accept as others leave',
+  server({ ...handler, backlog: 4 }),
+  async (t, served) => {
+    const answers = await newestFirst(served)
+    const first = new Connection(served)
+    void first.ask('/leaves')
+    await waiting(served, 2)
+    for (const path of ['/a', '/b', '/c', '/d']) answers.push(ask(served, path))
+    await waiting(served, 4)
+    await served.until(() => served.server.status().listeners[0]?.waiting === 2)
+    await first.leave('reset')
+    await served.until(() => served.server.status().listeners[0]?.waiting === 1)
+    await waiting(served, 4)
+    release(t)
+    t.ok((await Promise.all(answers)).every(({ status }) => status === 200))
+  },
+)
+
+withServer(
+  'newest first: shedAfter answers a queued request with 503',
+  server({ ...handler, shedAfter: '2s' }),
+  async (t, served) => {
+    const answers = await newestFirst(served)
+    t.match(await ask(served, '/late'), { status: 503 })
+    release(t)
+    await Promise.all(answers)
+  },
+)
+
+withServer(
+  'newest first: plain TCP clients of the same program are not queued, and get their turn',
+  server((at) => ({
+    ...program,
+    listen: ['127.0.0.1:0', `unix:${at}/plain`],
+    env: { ECHO_PATH: `${at}/plain` },
+  })),
+  async (t, served) => {
+    const answers = await newestFirst(served)
+    const plain = served.client({}, 1)
+    await served.until(() => served.server.status().listeners[1]?.waiting === 1)
+    answers.push(ask(served, '/newest'))
+    await waiting(served, 2)
+    t.equal(served.server.status().listeners[1]?.accepted, 0, 'it waits for a slot in the kernel')
+    release(t)
+    t.match(await plain.outcome, { text: 'plain' })
+    await Promise.all(answers)
+  },
+)
+
+withServer(
+  'newest first, HTTP/2: cancelled streams are evidence, and the newest stream starts first',
+  server({ ...program, env: { HTTP2: '1' } }),
+  async (t, served) => {
+    const session = connectHttp2(`http://127.0.0.1:${portOf(served)}`)
+    const request = (path: string) => session.request({ ':path': path })
+    const get = async (path: string) => (await request(path).setEncoding('utf8').toArray()).join('')
+    const answers = [get('/hold'), get('/oldest')]
+    await Promise.all(
+      Array.from({ length: 10 }, async (_, at) => {
+        const stream = request('/impatient')
+        await delay(timeoutMs + 60 * at)
+        stream.close(constants.NGHTTP2_CANCEL)
+      }),
+    )
+    await served.until(() => served.server.status().newestFirst, 'newest first')
+    await waiting(served, 1)
+    answers.push(get('/newest'))
+    await waiting(served, 2)
+    release(t)
+    await Promise.all(answers)
+    t.equal(await get('/started'), 'hold newest oldest')
+    t.equal(served.counters.gaveUp, 10)
+    await new Promise<void>((closed) => session.close(closed))
+  },
+)
+
+withServer(
+  'a real spike: patient clients, event streams and self-calls are all served, through a reload',
+  { app: fixture('listening/spike.js'), kids: 1, logs, mayLog },
+  async (t, served) => {
+    const isOverloaded = () => served.server.status().newestFirst
+    const streams = Array.from({ length: 130 }, () => new Connection(served))
+    const open = (stream: Connection) =>
+      new Promise((begun) => void stream.ask({ path: '/events', begun, timeout: 120_000 }))
+    await Promise.all(streams.slice(0, 120).map(open))
+    const patient: Promise<unknown>[] = []
+    const impatient: Promise<boolean>[] = []
+    let reloaded: Promise<unknown> | undefined
+    // Twice what the kid can serve, until it has been overloaded for 300 requests.
+    for (let sent = 0, left = 300; sent < 6_000 && left > 0; sent++) {
+      await delay(10)
+      if (isOverloaded()) left--
+      if (left === 250) reloaded ??= served.server.reload()
+      if (left < 290 && left % 30 === 0) {
+        patient.push(bodyOf(served, { path: '/calls-itself', timeout: 120_000 }))
+        patient.push(open(streams[120 + left / 30] as Connection).then(() => 'page'))
+      }
+      if (sent % 5 === 0) patient.push(bodyOf(served, { path: '/', timeout: 120_000 }))
+      else {
+        const connection = new Connection(served)
+        const answer = connection.ask('/')
+        void Promise.race([answer, delay(800)]).then(() => connection.leave())
+        if (left < 150) impatient.push(answer.then(({ status }) => status === 200))
+      }
+    }
+    t.strictSame(new Set(await Promise.all(patient)), new Set(['page']), 'every patient client')
+    t.ok((await Promise.all(impatient)).includes(true), 'and some who would not wait')
+    await Promise.all(streams.map((stream) => stream.leave()))
+    await reloaded
+    await served.until(() => !isOverloaded(), 'the overload to end')
+    t.equal(served.counters.lost, 0)
+  },
+)
