@@ -127,7 +127,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     }
     work.state = 'waits'
     const { overload } = loop
-    overload.requests++
+    overload.hangUps.requests++
     if (overload.isOn && isRequest(work)) overload.add(this, work)
     else loop.ask(this, work)
     const { shedAfter } = settings
@@ -199,7 +199,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
       loop.feed({ type: 'end', connection: this, isBrief: this.#isStarting })
       if (!isAsBefore) crowd.grown()
     }
-    if (!isAsBefore && work !== undefined) loop.overload.sweep(this.#all.sockets)
+    if (!isAsBefore && work !== undefined) loop.overload.hangUps.sweep(this.#all.sockets)
   }
 
   /** The handler says what it is doing. */
@@ -227,17 +227,18 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
   }
 
   checkClient(work: Work, now: number): void {
-    if (this.isOpen) this.#all.loop.overload.checkClient(this, work, now)
+    const { hangUps } = this.#all.loop.overload
+    if (hangUps.isCheckDue(now) && this.hasGivenUp) hangUps.add(work)
   }
 
   countAbandoned(work: Work): void {
-    this.#all.loop.overload.countAbandoned(work)
+    this.#all.loop.overload.hangUps.add(work)
   }
 
   clientClosed(work: Work): boolean {
     const { overload } = this.#all.loop
     if (this.queued > 0) return overload.clientClosed(work)
-    if (this.hasGivenUp) overload.countAbandoned(work)
+    if (this.hasGivenUp) overload.hangUps.add(work)
     // That may have proved an overload, and moved the request into the queue.
     return this.queued > 0 && overload.clientClosed(work)
   }
@@ -327,7 +328,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     const how = this.#all.hasEnds ? this.#ending : 'done'
     const { loop, sockets } = this.#all
     loop.feed({ type: 'over', connection: this, how })
-    if (this.lastWork !== undefined) loop.overload.sweep(sockets)
+    if (this.lastWork !== undefined) loop.overload.hangUps.sweep(sockets)
   }
 
   closed(): void {

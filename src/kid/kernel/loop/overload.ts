@@ -1,4 +1,4 @@
-/** A kid in an overload: notices that clients give up, queues requests and starts the newest first. */
+/** A kid in an overload: queues HTTP requests, and starts the newest first. */
 
 import { mayReorder } from '../../../core/listeners/queue-order.js'
 import { MAX_COUNT } from '../../../protocol/limits.js'
@@ -10,17 +10,7 @@ import {
   maxRunning,
   nextLimit,
 } from '../book/overload/concurrency-limit.js'
-import {
-  beginWindow,
-  drainedAfterMs,
-  type Evidence,
-  isSaturated,
-  isWindowOver,
-  newEvidence,
-  noteHangUp,
-  standingQueueMs,
-  type Totals,
-} from '../book/overload/evidence.js'
+import { drainedAfterMs, standingQueueMs } from '../book/overload/evidence.js'
 import {
   fateOf,
   lengthOf,
@@ -35,12 +25,13 @@ import {
 import type { HttpKind, Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
 import type { Connection } from './connection.js'
+import { HangUps } from './hang-ups.js'
 import type { Inheritance } from './inheritance.js'
 import type { Loop } from './loop.js'
 import type { World } from './world.js'
 
 /*
- * 1. The kid counts requests whose clients hang up. If they prove an overload (evidence.ts), it
+ * 1. The kid counts requests whose clients hang up. If they prove an overload (hang-ups.ts), it
  *    says `overload on`. From then on HTTP requests wait here, in front of the slots.
  * 2. The parent says `lifo` to all kids, so that the others do the same, and orders them to empty
  *    the backlog: see core/listeners/newest-first.ts.
@@ -52,14 +43,6 @@ import type { World } from './world.js'
 
 /** How often the event loop is sampled while requests are queued here. */
 const sampleIntervalMs = 10
-/**
- * Asking the kernel whether a client is still there takes about 1 us. So a kid asks at most once in
- * this time, but for every request while it has found a hang-up within `alertForMs`.
- */
-const checkIntervalMs = 1
-const alertForMs = 1_000
-/** How many running requests are checked at once. */
-const maxSweep = 256
 /** More kids help only if this one waits for a CPU for less than this share of `cpuWindowMs`. */
 const maxCpuWaitShare = 0.1
 const cpuWindowMs = 500
@@ -74,8 +57,7 @@ interface QueuedRequest {
 export class Overload {
   /** Whether requests are queued here: this kid is overloaded, or the parent has said `lifo`. */
   isOn = false
-  /** How many requests have reached the kid. */
-  requests = 0
+  readonly hangUps: HangUps
   /** Which listeners have HTTP clients. Set once the handler or the program is loaded. */
   httpAt: (listener: KidListener) => HttpKind = () => undefined
   readonly #loop: Loop
@@ -87,11 +69,6 @@ export class Overload {
   readonly #skipRule: SkipRule
   #isToldLifo = false
 
-  readonly #evidence: Evidence
-  #hangUps = 0
-  #checkedAt = Number.NEGATIVE_INFINITY
-  #swept = { now: 0, idleMs: 0 }
-  #hungUpAt = Number.NEGATIVE_INFINITY
   /** When a queue was last seen to stand. */
   #stoodAt = Number.NEGATIVE_INFINITY
   #cpu = { at: 0, waitedMs: 0, hasRoom: false }
@@ -122,35 +99,20 @@ export class Overload {
     this.#parentUnderstands = queueOrder !== undefined
     this.#mayReorder = mayReorder({ queueOrder, overload, maxOrders })
     this.#skipRule = skipRuleOf(settings)
-    this.#evidence = newEvidence(this.#totalsAt(this.#world.now()))
+    this.hangUps = new HangUps(this.#world, {
+      hasQueue: () => this.hasQueue || loop.book.queue.length > 0 || loop.anyWaitingNow(),
+      counted: (provesOverload) => {
+        this.schedule()
+        if (!provesOverload || !this.#mayReorder) return
+        this.#stoodAt = this.#world.now()
+        // At once: a turn of the event loop may take seconds now, and would start many more requests.
+        this.#reportLevel()
+      },
+    })
   }
 
-  // Evidence.
-
-  /** A request has been read. Finds out whether its client has given up while it waited. */
-  checkClient(connection: Connection, work: Work, now: number): void {
-    if (!this.#isCheckDue(now) || connection.fd === undefined) return
-    if (this.#world.clientIsGone(connection.fd, true)) this.countAbandoned(work)
-  }
-
-  /**
-   * A request or its connection has ended. If the event loop is saturated, it may not
-   * poll for seconds, and would answer many clients without noticing that they have gone. So this
-   * checks those of the other running requests now and then.
-   */
-  sweep(connections: Iterable<Connection>): void {
-    const now = this.#world.now()
-    const before = this.#swept
-    if (now - before.now < standingQueueMs) return
-    this.#swept = { now, idleMs: this.#world.idleTime() }
-    if (!isSaturated(before, this.#swept)) return
-    let left = maxSweep
-    for (const connection of connections) {
-      const work = connection.lastWork
-      if (work?.state !== 'runs' || work.isAbandoned || work.hasResponse !== false) continue
-      if (connection.hasGivenUp) this.countAbandoned(work)
-      if (--left === 0) return
-    }
+  get hasQueue(): boolean {
+    return this.#queued.size > 0
   }
 
   /**
@@ -159,49 +121,13 @@ export class Overload {
    */
   skipsAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
     const kind = this.httpAt(listener)
-    const world = this.#world
     if (kind === undefined || !(isGone || kind === 'tls')) return isGone
+    const [world, hangUps] = [this.#world, this.hangUps]
     const skips = isGone || (this.isOn && this.#skipRule !== 'none' && world.pollEnd(fd) !== 'open')
-    const isAbandoned = skips || (this.#isCheckDue(world.now()) && world.clientIsGone(fd, true))
+    const isAbandoned = skips || (hangUps.isCheckDue(world.now()) && world.clientIsGone(fd, true))
     // A health check connects and leaves without a word.
-    if (isAbandoned && world.hasUnreadBytes(fd)) {
-      this.requests++
-      this.countAbandoned()
-    }
+    if (isAbandoned && world.hasUnreadBytes(fd)) hangUps.add()
     return skips
-  }
-
-  #isCheckDue(now: number): boolean {
-    if (now - this.#checkedAt < checkIntervalMs && now - this.#hungUpAt > alertForMs) return false
-    this.#checkedAt = now
-    this.#moveWindow(now)
-    return true
-  }
-
-  #moveWindow(now: number): void {
-    if (!isWindowOver(this.#evidence, now, this.requests)) return
-    beginWindow(this.#evidence, this.#totalsAt(now))
-  }
-
-  #totalsAt(now: number): Totals {
-    return { now, requests: this.requests, hangUps: this.#hangUps, idleMs: this.#world.idleTime() }
-  }
-
-  /** A client has hung up before it was served. Each request counts once. */
-  countAbandoned(work?: Work): void {
-    if (work?.isAbandoned || !this.#parentUnderstands) return
-    if (work !== undefined) work.isAbandoned = true
-    const loop = this.#loop
-    const now = this.#world.now()
-    this.#moveWindow(now)
-    this.#hungUpAt = now
-    this.#hangUps++
-    const hasQueue = this.#queued.size + loop.book.queue.length > 0 || loop.anyWaitingNow()
-    this.schedule()
-    if (!this.#mayReorder || !noteHangUp(this.#evidence, this.#totalsAt(now), hasQueue)) return
-    this.#stoodAt = now
-    // At once: a turn of the event loop may take seconds now, and would start many more requests.
-    this.#reportLevel()
   }
 
   // The parent's commands.
@@ -305,7 +231,7 @@ export class Overload {
     const { connection } = request
     const hasGivenUp = connection.hasGivenUp
     const fate = fateOf(this.#skipRule, { isSafe: work.isSafe === true, hasGivenUp })
-    if (hasGivenUp || fate === 'skip') this.countAbandoned(work)
+    if (hasGivenUp || fate === 'skip') this.hangUps.add(work)
     markHungUp(this.#queue, request, fate, this.#world.now())
     request.isDeferred = fate === 'defer'
     if (request.isDeferred) return true
@@ -333,9 +259,9 @@ export class Overload {
     this.#reportLevel()
     if (this.isOn && !this.#isToldLifo && this.#reportedLevel === 'off') this.#turnOff()
     this.#reportLength()
-    const count = Math.min(MAX_COUNT, this.#hangUps - this.#reportedHangUps)
+    const count = Math.min(MAX_COUNT, this.hangUps.count - this.#reportedHangUps)
     this.#reportedHangUps += count
-    if (count > 0) this.#send({ type: 'abandoned', count })
+    if (count > 0 && this.#parentUnderstands) this.#send({ type: 'abandoned', count })
   }
 
   #startRequests(): void {
@@ -390,7 +316,7 @@ export class Overload {
   #sampleLater(): void {
     const timer = this.#world.setTimeout(this.#sample, sampleIntervalMs)
     // A deferred request has no socket that would keep the process alive.
-    this.#timer = this.#queued.size > 0 ? timer : timer.unref()
+    this.#timer = this.hasQueue ? timer : timer.unref()
   }
 
   readonly #sample = (): void => {
@@ -403,7 +329,7 @@ export class Overload {
       elapsedMs,
       idleMs: idleMs - this.#sampled.idleMs,
       delayMs: elapsedMs - sampleIntervalMs,
-      isBinding: isFull && this.#queued.size > 0 && hasFreeSlot(this.#loop.book),
+      isBinding: isFull && this.hasQueue && hasFreeSlot(this.#loop.book),
       oldestMs: now - (this.#running[0]?.since ?? now),
     })
     this.#sampled = { at: now, idleMs }
