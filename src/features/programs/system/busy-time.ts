@@ -1,6 +1,7 @@
 /** How long this process has computed, or wanted to. Asked when a kid is to leave. */
 
-import { namesIn, readOrEmpty } from '../../../system/processes/proc.js'
+import { closeSync, openSync, readSync } from 'node:fs'
+import { namesIn } from '../../../system/processes/proc.js'
 
 const threads = '/proc/self/task'
 
@@ -11,8 +12,7 @@ const threads = '/proc/self/task'
 export function busyTime(): number {
   let sum = 0
   for (const thread of threadsOf()) {
-    // A thread may have ended meanwhile.
-    const [ran = 0, waited = 0] = readOrEmpty(`${threads}/${thread}/schedstat`).split(' ')
+    const [ran = 0, waited = 0] = readThreadFile(thread, 'schedstat').split(' ')
     sum += (Number(ran) + Number(waited)) / 1e6
   }
   if (sum > 0) return sum
@@ -27,14 +27,28 @@ export function busyTime(): number {
 export function hasBusyThread(): boolean {
   return threadsOf().some((thread) => {
     if (thread === String(process.pid)) return false
-    const stat = readOrEmpty(`${threads}/${thread}/stat`)
+    const stat = readThreadFile(thread, 'stat')
     return stat.slice(stat.lastIndexOf(')')).startsWith(') R')
   })
 }
 
 /** All but the one of a profiler, which takes its samples as long as the process lives. */
 function threadsOf(): string[] {
-  return namesIn(threads).filter(
-    (thread) => !readOrEmpty(`${threads}/${thread}/comm`).startsWith('v8:Prof'),
-  )
+  return namesIn(threads).filter((thread) => !readThreadFile(thread, 'comm').startsWith('v8:Prof'))
+}
+
+/** Shared by all reads. With the buffers of readFileSync(), a drain took 30 MB more. */
+const buffer = Buffer.allocUnsafe(1_024)
+
+/** Empty if the thread has ended meanwhile, or if this is not Linux. */
+function readThreadFile(thread: string, name: string): string {
+  let fd: number | undefined
+  try {
+    fd = openSync(`${threads}/${thread}/${name}`, 'r')
+    return buffer.toString('latin1', 0, readSync(fd, buffer))
+  } catch {
+    return ''
+  } finally {
+    if (fd !== undefined) closeSync(fd)
+  }
 }
