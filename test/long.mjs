@@ -11,6 +11,8 @@ export const long = [
   'test/kid/kernel/loop/delays.test.ts',
   // Waits for the timeout of lingering.
   'test/process/overload-reply.test.ts',
+  // Waits for samples, of which there is one a second.
+  'test/process/event-loop.test.ts',
   // Public HTTP probes, and rows of the fault matrix.
   'test/conformance/corpus.test.ts',
   'test/conformance/generated.test.ts',

@@ -7,18 +7,23 @@ import type { Outcome } from './figures.js'
 /** Clients hang up after this long. */
 export const clientTimeoutMs = 2_000
 
+/** A port, or the path of a Unix socket. */
+export type Address = number | string
+
 const request = Buffer.from('GET /computes HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n')
 const buffer = Buffer.allocUnsafe(256 * 1024)
 
 /** One request on a new connection. Returns the head of a response with status 200, or undefined. */
-function get(port: number): Promise<string | undefined> {
+function get(address: Address): Promise<string | undefined> {
   return new Promise((resolve) => {
     let head: string | undefined
     const callback = (length: number) => {
       head ??= buffer.toString('latin1', 0, Math.min(length, 512))
       return true
     }
-    const socket = connect({ host: '127.0.0.1', port, onread: { buffer, callback } })
+    const to =
+      typeof address === 'number' ? { host: '127.0.0.1', port: address } : { path: address }
+    const socket = connect({ ...to, onread: { buffer, callback } })
     const finish = (result?: string) => {
       clearTimeout(timer)
       socket.destroy()
@@ -48,12 +53,12 @@ export async function offer(port: number, arrivals: readonly number[]): Promise<
 
 /** Each client sends its next request when it has a response, until `onResponse` returns false. */
 async function closedLoop(
-  port: number,
+  address: Address,
   clients: number,
   onResponse: (head: string | undefined) => boolean,
 ): Promise<void> {
   const client = async () => {
-    for (let head = await get(port); onResponse(head); head = await get(port)) {
+    for (let head = await get(address); onResponse(head); head = await get(address)) {
       if (head === undefined) await sleep(50)
     }
   }
@@ -61,12 +66,16 @@ async function closedLoop(
 }
 
 /** Lasts until each worker has served so many requests. @throws Error after a minute */
-export async function warmUp(port: number, workers: number, requestsEach: number): Promise<void> {
+export async function warmUp(
+  address: Address,
+  workers: number,
+  requestsEach: number,
+): Promise<void> {
   const served = new Map<string, number>()
   const isWarm = () =>
     [...served.values()].filter((count) => count >= requestsEach).length >= workers
   const deadline = performance.now() + 60_000
-  await closedLoop(port, 2 * workers, (head) => {
+  await closedLoop(address, 2 * workers, (head) => {
     const worker = /^x-worker: (\S+)/im.exec(head ?? '')?.[1]
     if (worker !== undefined) served.set(worker, (served.get(worker) ?? 0) + 1)
     return !isWarm() && performance.now() < deadline

@@ -19,7 +19,7 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
 }
 
 const panel = { width: 400, height: 240, left: 48, right: 22, top: 34, bottom: 30 }
-const legend = { width: 200, lineHeight: 22 }
+const legend = { width: 250, lineHeight: 22 }
 const margin = 26
 const maxGoodput = 1.1
 
@@ -100,8 +100,8 @@ function drawPanel(
   const y = (goodput: number) =>
     bottom - ((bottom - panel.top) * Math.min(goodput, 1.15)) / maxGoodput
   const lines = servers.map((server, at) => {
-    // Equal results would hide each other, so each series is moved aside a little.
-    const dodge = 3 * (at - (servers.length - 1) / 2)
+    // Equal results would hide each other, so each series but the first is moved aside a little.
+    const dodge = 3 * Math.ceil(at / 2) * (at % 2 === 0 ? -1 : 1)
     const points = cells
       .filter((cell) => cell.server === server)
       .sort((a, b) => a.load - b.load)

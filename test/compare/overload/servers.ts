@@ -8,7 +8,7 @@ import { startProxy } from '../proxies.js'
 import { beside, type Running, startCommand } from '../servers.js'
 import { noTelemetry, packages, writeWatt } from '../unchanged.js'
 import type { OverloadArguments, Page, Route, Server } from './arguments.js'
-import { warmUp } from './load.js'
+import { type Address, warmUp } from './load.js'
 
 const workers = 2
 
@@ -75,20 +75,21 @@ export async function startTarget(
       return typeof address === 'number' ? address : 0
     })
     running.push(app)
+    // Not through nginx, whose kept connections may all end up at one worker.
+    await warmUp(address, workers, page === 'next' ? 30 : 5)
     const front = route === 'direct' ? app : await startProxy('nginx', [address])
     if (front !== app) running.push(front)
-    await warmUp(front.port, workers, page === 'next' ? 30 : 5)
     return { port: front.port, kill }
   } catch (error) {
     await kill()
-    throw error
+    throw new Error(`${server}: ${(error as Error).message}`)
   }
 }
 
 function commandOf(
   { dist, baseline = dist, flags }: OverloadArguments,
   server: Server,
-  { folder, own, address }: { folder: string; own: string; address: number | string },
+  { folder, own, address }: { folder: string; own: string; address: Address },
 ): string[] {
   const program = beside('./overload/served/listens.mjs')
   const preforkd = (built: string) => [

@@ -58,6 +58,7 @@ export function serverText(report: ServerReport): string {
     ['generation', `${report.generation} ${since}; ${reloaded}`],
     ...releaseLines(report.release),
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
+    ...eventLoopLines(kids),
     ['held', counted(counters.held, 'connection')],
     ['waiting', counted(waiting, 'connection')],
     ['overloaded', report.newestFirst ? `${overload}; ${givingUp}` : overload],
@@ -115,6 +116,24 @@ function lastCrashText({ crashes, now }: ServerReport): string {
   return `${clock(last.at, now)} ${short}`
 }
 
+/** How many kids `status` names. `ctl kids` has all. */
+const maxEventLoopLines = 8
+
+/** A line for each kid; of many kids, for the busiest. */
+function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
+  const loops = kids.flatMap(({ number, eventLoop }) => (eventLoop ? { number, ...eventLoop } : []))
+  if (loops.length > maxEventLoopLines) loops.sort((a, b) => b.utilization - a.utilization)
+  const texts = loops
+    .slice(0, maxEventLoopLines)
+    .map(
+      ({ number, utilization, delay }) =>
+        `kid ${number}: utilization ${percent(utilization)}, delay ${time(delay)}`,
+    )
+  const more = loops.length - texts.length
+  if (more > 0) texts.push(`${more} more, none of them busier: see preforkd ctl kids`)
+  return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
+}
+
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
   const processors = `the server uses ${used} of ${cores} processors and wants ${missed} more, load ${loadAverage}`
   if (memory === undefined) return processors
@@ -136,6 +155,12 @@ export function kidColumns(now: number): Column<KidReport>[] {
     { title: 'parked', right, text: ({ parked }) => `${parked}` },
     { title: 'memory', right, text: ({ rss }) => size(rss) },
     { title: 'cpu', right, text: ({ load }) => percent(load) },
+    {
+      title: 'elu',
+      right,
+      text: ({ eventLoop }) => (eventLoop ? percent(eventLoop.utilization) : '-'),
+    },
+    { title: 'delay', right, text: ({ eventLoop }) => (eventLoop ? time(eventLoop.delay) : '-') },
     { title: 'oldest', right, text: ({ oldest }) => (oldest === 0 ? '-' : age(now - oldest)) },
     { title: 'label', text: ({ label }) => label },
   ]

@@ -23,7 +23,17 @@ const mostRequests = 4
 const recently = 600_000
 /** Columns that a narrow terminal does without, the first one first. */
 const dispensable = [
-  ...['parked', 'gen', 'pid', 'served', 'for', 'cpu', 'memory', 'oldest', 'req/s'],
+  'parked',
+  'gen',
+  'pid',
+  'served',
+  'for',
+  'cpu',
+  'memory',
+  'oldest',
+  'delay',
+  'elu',
+  'req/s',
 ]
 
 /** The lines of the screen: at most `rows`, none longer than `columns`. */
@@ -110,6 +120,9 @@ function tableOf(kids: readonly KidReport[], now: number, columns: number): stri
   if (kids.some((kid) => kid.requests !== undefined)) {
     const text = (kid: KidReport) => `${Math.round(kid.requests?.perSecond ?? 0)}`
     shown.splice(6, 0, { title: 'req/s', right: true, text })
+  }
+  if (kids.every((kid) => kid.eventLoop === undefined)) {
+    shown = shown.filter(({ title }) => title !== 'elu' && title !== 'delay')
   }
   const lines = () => table(shown, kids).trimEnd().split('\n')
   // The label may be cut, but not to nothing; no other column may.

@@ -7,6 +7,7 @@ import { writeLabels, writeMetric } from '../../metrics/text.js'
 import { partsOfClass } from '../../scoreboard/entry.js'
 import type { RequestSums } from '../../scoreboard/parent/request-sums.js'
 import type { Timings } from '../../timings/in-parent.js'
+import type { EventLoopReport } from './event-loops.js'
 import type { ServerReport } from './report.js'
 
 /** The type that Prometheus asks for. */
@@ -110,12 +111,31 @@ export function metricsOf(
     ['counter', 'overloaded_seconds_total', 'How long connections have waited in vain.', report.overloadedFor / 1_000],
     ['gauge', 'resident_memory_bytes', 'Resident memory; pages that kids share count for each.', by('process', [['parent', report.rss], ['kids', sum(({ rss }) => rss)]])],
     ['gauge', 'cpu_load', 'Processors in use, in the last second.', by('process', [['parent', report.load], ['kids', sum(({ load }) => load)]])],
+    ...eventLoopMetrics(kids),
     ...(requests === undefined ? [] : requestMetrics(requests)),
     ['histogram', 'order_answer_seconds', 'From an order to its answer.', timings?.answers],
     ['histogram', 'connection_duration_seconds', 'How long connections held a slot.', timings?.connections],
     ['histogram', 'queue_wait_seconds', 'How long connections waited for a kid, at least.', timings?.waits],
     ['histogram', 'kid_start_seconds', 'From the spawn of a kid until it was up.', timings?.starts],
   ])
+}
+
+/** By the index of the kid, so that replacing kids makes no new series. A successor hides the kid that it replaces. */
+function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
+  const loops = new Map<string, EventLoopReport>()
+  for (const { index, eventLoop } of kids) if (eventLoop) loops.set(String(index), eventLoop)
+  if (loops.size === 0) return []
+  const each = (of: (loop: EventLoopReport) => number) =>
+    by(
+      'index',
+      [...loops].map(([index, loop]) => [index, of(loop)]),
+    )
+  // biome-ignore format: one a line
+  return [
+    ['gauge', 'kid_event_loop_utilization', 'The share of the last 5 s in which the event loop of a kid was busy.', each(({ utilization }) => utilization)],
+    ['gauge', 'kid_event_loop_delay_seconds', 'The longest turn of the event loop of a kid in the last 5 s.', each(({ delay }) => Math.round(1_000 * delay) / 1e6)],
+    ['counter', 'kid_event_loop_busy_seconds_total', 'How long the event loop of a kid was busy.', each(({ busy }) => Math.round(busy) / 1_000)],
+  ]
 }
 
 function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {

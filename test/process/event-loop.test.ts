@@ -1,0 +1,85 @@
+/** Event loop utilization and delay of real kids, as an operator gets them. */
+
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { serverText } from '../../src/features/admin/ctl/ctl-reports.js'
+import type { EventLoopReport } from '../../src/features/admin/report/event-loops.js'
+import { ask } from '../clients/http.js'
+import { ask as askAdmin, askUntil } from '../features/admin/asking.js'
+import { shortDirectory } from '../harness/places.js'
+import { handler, socketPath, withServer } from '../harness/served.js'
+import { httpApp } from './usual.js'
+
+let control = ''
+
+async function eventLoopsWhen(isGood: (loop: EventLoopReport) => boolean) {
+  const areGood = (kids: { eventLoop?: EventLoopReport }[]) =>
+    kids.every(({ eventLoop }) => eventLoop !== undefined && isGood(eventLoop))
+  return askUntil(control, '/status', ({ kids }) => areGood(kids))
+}
+
+withServer(
+  'a request that blocks shows as event loop delay in status and /metrics',
+  (t) => {
+    control = socketPath(t)
+    return { ...httpApp('does-as-told'), control }
+  },
+  async (t, served) => {
+    await eventLoopsWhen(() => true)
+    await ask(served, '/block/300')
+    const report = await eventLoopsWhen(({ delay, busy }) => delay >= 299 && busy >= 299)
+    const { utilization, busy } = report.kids[0].eventLoop
+    t.ok(utilization > 0 && utilization <= 1, `utilization ${utilization}`)
+    t.ok(busy < Date.now() - report.kids[0].bornAt, `busy for ${busy} ms`)
+    t.match(serverText(report), /^event loop {2}kid 1: utilization \d+%, delay [\d.]+ m?s$/m)
+    const { text } = await askAdmin(control, '/metrics')
+    for (const name of ['utilization', 'delay_seconds', 'busy_seconds_total']) {
+      t.match(text, new RegExp(`^preforkd_kid_event_loop_${name}\\{index="0"\\} [\\d.]*[1-9]`, 'm'))
+    }
+  },
+)
+
+withServer(
+  'a blocked kid does not look idle: in a timer, or computing or sleeping in a callback for I/O',
+  (t) => {
+    control = socketPath(t)
+    return { ...handler('blocks-its-loop'), kids: 3, control }
+  },
+  async (t, served) => {
+    await eventLoopsWhen(() => true)
+    const file = join(shortDirectory(t), 'go')
+    const ways = ['timer', 'computes', 'sleeps']
+    const clients = ways.map((how) => served.client({ send: `${how} ${file}` }))
+    await eventLoopsWhen(({ utilization, delay }) => utilization === 1 && delay >= 1_000)
+    writeFileSync(file, '')
+    for (const { outcome } of clients) t.match(await outcome, { text: 'done' })
+    await eventLoopsWhen(({ utilization }) => utilization < 1)
+  },
+)
+
+withServer(
+  'an idle kid is not woken to sample its event loop',
+  (t) => {
+    control = socketPath(t)
+    return { ...handler('holds'), kids: 1, control }
+  },
+  async (t, served) => {
+    const wakeUps = () => {
+      const status = readFileSync(`/proc/${served.pid(1)}/status`, 'latin1')
+      return Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1])
+    }
+    // Unlike /status, /samples sends no pings.
+    const afterSamples = async (count: number) => {
+      const { length } = (await askAdmin(control, '/samples')).json
+      await askUntil(control, '/samples', (samples) => samples.length >= length + count)
+    }
+    // The ping of an idle kid, and V8's collector, may each fall into one attempt.
+    let woken = 1
+    for (let attempt = 0; attempt < 4 && woken > 0; attempt++) {
+      const before = wakeUps()
+      await afterSamples(3)
+      woken = wakeUps() - before
+    }
+    t.equal(woken, 0)
+  },
+)
