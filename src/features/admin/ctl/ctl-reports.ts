@@ -100,7 +100,8 @@ function crashLines({ crashes, now }: ServerReport): [string, string][] {
   if (crashes === undefined) return []
   const { count, last } = crashes
   if (last === undefined) return [['crashes', 'none']]
-  const error = last.message ? `: ${last.message}` : ''
+  const { message } = last
+  const error = message ? `: ${message}` : ''
   const when = `the last at ${clock(last.at, now)}`
   return [['crashes', `${count}; ${when}, kid ${last.kid} ended ${last.how}${error}`]]
 }
