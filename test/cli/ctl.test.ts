@@ -113,13 +113,16 @@ test('what is no server, or does not answer, is found out', async (t) => {
   t.match(why, /^(no server with pid 0|another release of preforkd was installed)/)
 })
 
+/** Servers and this process must agree on where an ordinary user's control sockets are. */
+const env = { XDG_RUNTIME_DIR: process.env.XDG_RUNTIME_DIR }
+
 test('list finds the server of this user in the usual place, which a new one tidies up', async (t) => {
-  const run = new Run(t, [...withoutKids, '--name', 'found'])
+  const run = new Run(t, [...withoutKids, '--name', 'found'], { env })
   await run.ready()
-  const list = JSON.parse(await printed(t, ['list', '--json']))
+  const list = JSON.parse(await printed(t, ['list', '--json'], { env }))
   const listed = list.find(({ pid }: { pid: number }) => pid === run.pid)
   t.match(listed, { name: 'found', kids: [] })
-  const status = await printed(t, ['ctl', 'status', '--pid', `${run.pid}`])
+  const status = await printed(t, ['ctl', 'status', '--pid', `${run.pid}`], { env })
   t.match(status, /^server +found, /)
   await run.stop(t)
   t.notOk((await findServers()).found.some(({ report }) => report.pid === run.pid))
@@ -128,7 +131,7 @@ test('list finds the server of this user in the usual place, which a new one tid
 test('a server that is slow is not taken for none, and another of its name not for the one that is meant', async (t) => {
   const name = `slow-${process.pid}`
   const flags = [...withoutKids, '--name', name]
-  const [slow, other] = [new Run(t, flags), new Run(t, flags)]
+  const [slow, other] = [new Run(t, flags, { env }), new Run(t, flags, { env })]
   await Promise.all([slow.ready(), other.ready()])
   const why = (which: Which) => chooseServer(which, 500).catch(({ message }) => message)
   slow.signal('SIGSTOP')

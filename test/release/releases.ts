@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url'
 export const today = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The commits that users may have, the oldest first. */
-export const releases = ['ed51a5a', '7660b66'] as const
+export const releases = ['ed51a5a', '7660b66', '22686495'] as const
 
 /** What a package consists of that someone has installed, and built there. The page has moved. */
 const parts = [

@@ -47,7 +47,8 @@ const samples: Readonly<Record<string, string | number | readonly string[]>> = {
   ADDRESS: '127.0.0.1:7007',
   COMMAND: 'program --flag',
   DIRECTORY: '/directory',
-  FILE: '/file',
+  // A log file must be in a folder that the user may write to.
+  FILE: `/tmp/preforkd-offer-${process.pid}`,
   FLAG: ['--no-warnings'],
   GROUP: 'nogroup',
   'HOST:PORT': '127.0.0.1:7007',
