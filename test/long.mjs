@@ -61,6 +61,9 @@ export const long = [
   'test/cli/deploy-symlink.test.ts',
   'test/cli/deploy-pinned.test.ts',
   'test/cli/deploy-environment.test.ts',
+  // Bad releases and canaries in all variants; `process/reload-check.test.ts` has one of each.
+  'test/cli/reload-check.test.ts',
+  'test/cli/canary.test.ts',
   // Apps that work after their responses, and those that can run only once.
   'test/process/afterwards.test.ts',
   'test/cli/runs-once.test.ts',

@@ -26,12 +26,14 @@ export interface OrderCommand {
  * - `interrupt`: somebody has typed Control-C. Only for our own kids. A kid has a session of its own, so it passes that on to
  *   the programs that its handler has started, when it ends.
  * - `hurry`: the server stops, so a kid that leaves has `stopTimeout`, and not `leaveTimeout`. Only for our own kids.
+ * - `rebalance`: the next few responses are to be the last of their connections, so that a canary
+ *   gets its share of the requests. Only for our own kids.
  * - `closing`: the server will stop soon, so each response is to be the last of its connection. Only for our own kids.
  * - `lifo`, `fifo`: clients are giving up, so serve the newest request first; or that is over.
  */
 const words = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
-  ...(['closing', 'hurry', 'lifo', 'fifo'] as const),
+  ...(['closing', 'hurry', 'rebalance', 'lifo', 'fifo'] as const),
 ] as const
 
 /** What the parent tells a kid. */

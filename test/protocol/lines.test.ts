@@ -49,7 +49,7 @@ const status: fc.Arbitrary<Status> = fc.oneof(
 /** Commands without numbers. */
 const words = [
   ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
-  ...(['unpark', 'interrupt', 'closing', 'hurry'] as const),
+  ...(['unpark', 'interrupt', 'closing', 'hurry', 'rebalance'] as const),
 ]
 
 const command = fc.oneof(

@@ -86,6 +86,7 @@ export class OwnKid {
         this.#isInterrupted = true
       },
       closing: () => this.connections.crowd.close(),
+      rebalance: () => this.connections.crowd.rebalance(),
       hurry: () => {
         this.isStopping = true
         this.#timeToLeave = settings.stopTimeout

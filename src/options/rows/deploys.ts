@@ -7,7 +7,7 @@ import type { Rows, Rule } from '../row.js'
 export const deployRows = {
   reloadCheck: {
     kind: choice(['on', 'off']),
-    default: 'off',
+    default: 'on',
     meaning:
       'A reload first tries one new kid on real traffic, for 3 s at most. It fails if that kid crashes, hangs or mostly answers 500.',
     readers: ['parent'],

@@ -108,7 +108,7 @@ export class Actions {
     lifo: (command) => void this.#send(command.kid, command),
     fifo: (command) => void this.#send(command.kid, command),
     room: (command) => void this.#send(command.kid, command),
-    rebalance: () => {},
+    rebalance: (command) => void this.#send(command.kid, command),
     closing: (command) => void this.#send(command.kid, command),
     unpark: (command) => {
       if (this.#send(command.kid, command)) this.#on.news(command)

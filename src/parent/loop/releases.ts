@@ -201,7 +201,8 @@ function whyFreeToMove(
   { release, rejected, rolledBack }: Generation,
   newKid: number,
 ): string | undefined {
-  if (keepsZero(settings) || generations.reload !== undefined) return undefined
+  const isReloading = generations.reload !== undefined || generations.canary !== undefined
+  if (keepsZero(settings) || isReloading) return undefined
   if ([...kids.values()].some((kid) => kid.number !== newKid && !isGoing(kid))) return undefined
   const next = nextDirectory(release)
   return next === undefined || next === rejected || next === rolledBack

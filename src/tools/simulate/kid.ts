@@ -113,6 +113,7 @@ export class Kid {
       },
       interrupt: () => {},
       closing: () => this.shell.crowd.close(),
+      rebalance: () => this.shell.crowd.rebalance(),
       hurry: () => {},
     })
     const tell = (status: Status) => this.loop.feed({ type: 'tell', status })

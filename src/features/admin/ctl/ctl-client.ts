@@ -51,6 +51,11 @@ export class Control {
     return (await this.#ask('POST', resource, signal)) as Answer
   }
 
+  /** Has something done that takes as long as it needs. `signal` ends only the wait. */
+  postAndWait(resource: string, signal?: AbortSignal): Promise<object> {
+    return this.#ask('POST', resource, signal)
+  }
+
   /** Has something opened, and lets `act` use it at its address. The server closes it when this client goes. @throws NoServerError, RefusedError */
   async borrow(resource: string, act: (address: string) => Promise<void>): Promise<void> {
     const response = await this.#open('POST', resource)

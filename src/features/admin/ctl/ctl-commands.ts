@@ -7,6 +7,7 @@ import { type Control, RefusedError } from './ctl-client.js'
 import { saveHeap, saveProfile } from './ctl-inspect.js'
 import { browse, pageUrl } from './ctl-open.js'
 import { saveLoad } from './ctl-record.js'
+import { runReload } from './ctl-reload.js'
 import {
   type EventReport,
   eventText,
@@ -105,12 +106,7 @@ const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
       write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
     return control.events(`?after=0${kinds}`, hear, signal)
   },
-  reload: does(
-    ({ force, canary }) =>
-      `/reload${force ? '?force=yes' : canary ? `?canary=${encodeURIComponent(canary)}` : ''}`,
-    'reloaded',
-    true,
-  ),
+  reload: runReload,
   promote: does('/promote', 'promoted', true),
   rollback: does<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
   stop: does((job) => `/stop${onlyWord(job, 'now') ? '?graceful=no' : ''}`, 'stopped', true),

@@ -3,6 +3,7 @@
 import { barOf } from '../../../columns.js'
 import type { KidReport, ServerReport } from '../report/report.js'
 import type { Sample } from '../report/samples.js'
+import { canaryHeadline, comparisonLines } from './canary-text.js'
 import { age, counted, overloadToldSince, percent, size, time } from './ctl-tables.js'
 import { type Part, paragraph, type Style, wrapped } from './top-style.js'
 import type { View } from './top-view.js'
@@ -72,7 +73,16 @@ export function headOf(
     ...[requestParts(report), traffic, kidParts(report), harmParts(report, samples)].flatMap(
       (parts) => wrapped(parts, columns),
     ),
+    ...canaryLines(report, columns),
     ...pictures(samples, columns),
+  ]
+}
+
+function canaryLines({ canary, now }: ServerReport, columns: number): Part[][] {
+  if (!canary) return []
+  return [
+    ...paragraph(`canary: ${canaryHeadline(canary, now)}`, 'bold', columns),
+    ...comparisonLines(canary).map((line) => [line]),
   ]
 }
 

@@ -1,6 +1,7 @@
 /** What the admin interface knows of a server, as plain data: the status, and what it has been since the start. Made a few times a second at most. */
 
 import { performance } from 'node:perf_hooks'
+import type { State } from '../../../core/scoreboard.js'
 import { defaultText, type Options, rowOf, textNames } from '../../../options/registry.js'
 import { version } from '../../../package.js'
 import type { ToldConnections } from '../../../parent/server/connection-reports.js'
@@ -10,6 +11,7 @@ import { ownBytes } from '../../memory/kid-memory.js'
 import { ServerMessages } from '../../messages/parent/messages.js'
 import { Overloads } from '../../overload-log/in-parent.js'
 import type { Project } from '../project.js'
+import { canaryReportOf } from './canary.js'
 import type { Collected } from './collected.js'
 import type { CrashReport } from './crashes.js'
 import type { EventLoopHistory, EventLoopReport } from './event-loops.js'
@@ -80,11 +82,12 @@ export class Reports {
 /** A server. Times are in milliseconds since 1970. */
 function reportOf(collected: Collected) {
   const { server, samples, history } = collected
-  const { kids, ...status } = server.status()
+  const { kids: kidStatuses, canary, ...status } = server.status()
   const now = Date.now()
   const epoch = now - performance.now()
   const timeOf = (time: number | undefined) => (time === undefined ? 0 : Math.round(epoch + time))
   const state = server.parent?.state
+  const kids = kidStatuses.map((kid) => kidOf(collected, kid, epoch))
   const machine = samples.last && machineOf(samples)
   const requests = collected.requests.inFull()
   const failing = collected.isFailing
@@ -108,8 +111,10 @@ function reportOf(collected: Collected) {
     ...history,
     /** The generation that serves. */
     generation: state?.generations.current ?? 1,
-    /** Whether a reload is under way. Then `generation` is the new one. */
-    reloading: state?.generations.reload !== undefined,
+    /** Whether a reload is under way. Then `generation` is the new one, unless a canary runs beside it. */
+    reloading: isReloading(state),
+    /** The new release that is being tried and the old one; null if there is no canary. */
+    canary: canaryReportOf(server, canary, kids),
     /** The most kids that there may be now. */
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
     /** Clients of the admin interface that got no answer. */
@@ -131,8 +136,13 @@ function reportOf(collected: Collected) {
     rss: samples.last?.rss ?? 0,
     load: samples.last?.load ?? 0,
     ...status,
-    kids: kids.map((kid) => kidOf(collected, kid, epoch)),
+    kids,
   }
+}
+
+function isReloading(state: State | undefined): boolean {
+  const { reload, canary } = state?.generations ?? {}
+  return canary !== undefined || reload?.isHalted === false
 }
 
 function kidOf(collected: Collected, kid: KidStatus, epoch: number) {

@@ -46,14 +46,16 @@ export class Cluster implements Attached {
     this.#server = server
     this.#channels = messages.channels
     messages.onConnected.push((kid, channel) => {
-      if (this.#isOn) this.#connect(kid, channel)
+      if (this.#isProgram(kid)) this.#connect(kid, channel)
     })
-    messages.relay = (kid, frame) => this.#isOn && this.#relay(kid, frame)
+    messages.relay = (kid, frame) => this.#isProgram(kid) && this.#relay(kid, frame)
   }
 
   /** A reload may bring a program, or a handler in its place. */
-  get #isOn(): boolean {
-    return this.#server.options.serves.kind === 'app'
+  #isProgram(kid: number): boolean {
+    const record = this.#kid(kid)
+    const options = record && this.#server.parent?.optionsOf(record.generation)
+    return (options ?? this.#server.options).serves.kind === 'app'
   }
 
   optionsFor(options: Options, numbers: KidNumbers): Options {
@@ -93,8 +95,8 @@ export class Cluster implements Attached {
     channel.answer(dismissType, (other) => {
       // What a primary does to the others while it ends itself does not count: its successor has them.
       const { outgoing, stage } = this.#kid(kid) ?? {}
-      const mayDismiss = this.#isPrimary(kid) && outgoing === '' && stage === 'up'
-      if (mayDismiss && this.#isMember(Number(other))) {
+      const mayDismiss = outgoing === '' && stage === 'up'
+      if (mayDismiss && this.#looksAfter(kid, Number(other))) {
         this.#server.parent?.tell({ type: 'recycle', kid: Number(other) })
       }
     })
@@ -124,7 +126,9 @@ export class Cluster implements Attached {
     const { kid } = news
     if (this.#kid(kid)?.isPrimary) {
       // It has not heard of those that came before it.
-      for (const [id, pid] of this.#pids) this.#tell({ is: 'online', id, pid })
+      for (const [id, pid] of this.#pids) {
+        if (this.#primaryFor(id)?.number === kid) this.#tell({ is: 'online', id, pid })
+      }
     } else {
       const address = memberAddressOf(this.#server.address)
       this.#tell({ is: 'listening', id: kid, pid: this.#pids.get(kid), address })
@@ -140,14 +144,14 @@ export class Cluster implements Attached {
 
   /** Tells the primary what happens to one of its kids. */
   #tell(news: MemberNews): void {
-    const primary = this.#primary
+    const primary = this.#primaryFor(news.id)
     if (primary === undefined || !this.#isMember(news.id)) return
     this.#channels.get(primary.number)?.send(memberType, news)
   }
 
   /** A message of the primary for one kid. It waits there until the program listens. */
   #one(kid: number, to: number): number[] {
-    return this.#isPrimary(kid) && this.#isMember(to) ? [to] : []
+    return this.#looksAfter(kid, to) ? [to] : []
   }
 
   /**
@@ -155,7 +159,7 @@ export class Cluster implements Attached {
    * pm2's 'ready', which is meant for the process manager.
    */
   #all(kid: number, data: unknown): number[] {
-    const primary = this.#primary
+    const primary = this.#primaryFor(kid)
     const isPlain = primary?.isApart !== true && data !== 'ready'
     return [...this.#channels.keys()].filter(
       (other) =>
@@ -164,18 +168,19 @@ export class Cluster implements Attached {
     )
   }
 
-  get #primary() {
+  /** A canary and the pool each have their own primary. */
+  #primaryFor(kid: number) {
     const { parent } = this.#server
-    return parent && primaryOf(parent.state)
+    return parent && primaryOf(parent.state, this.#kid(kid)?.isCanary)
   }
 
-  #isPrimary(kid: number): boolean {
-    return this.#primary?.number === kid
+  #looksAfter(primary: number, kid: number): boolean {
+    return this.#primaryFor(kid)?.number === primary && this.#isMember(kid)
   }
 
   /** Whether the present primary looks after this kid: it is another one of the same generation. */
   #isMember(kid: number): boolean {
-    const primary = this.#primary
+    const primary = this.#primaryFor(kid)
     const record = this.#kid(kid)
     return record !== undefined && record !== primary && record.generation === primary?.generation
   }

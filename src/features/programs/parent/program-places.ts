@@ -259,7 +259,9 @@ export function portWaitInReload(
   waitMs = minPortWaitMs,
 ): number | undefined {
   const up = [...kids.values()].filter(({ stage, isApart }) => stage === 'up' && !isApart)
-  const isOld = ({ generation }: Kid) => generation !== generations.current
+  const newest = generations.canary?.generation ?? generations.current
+  // The kid of a promoted canary is replaced like an old one.
+  const isOld = ({ generation, outgoing }: Kid) => generation !== newest || outgoing === 'reload'
   return up.length > 0 && up.every(isOld) ? waitMs : undefined
 }
 

@@ -74,6 +74,7 @@ export class MadeServer {
       ...{ url: 'http://127.0.0.1:8000', startedAt: this.#startedAt, now },
       ...{ generation: 3, generationSince: now - 47 * minute, reloadsDone: 2 },
       reloading: false,
+      canary: null,
       reloads: isInTrouble
         ? [{ at: now - 4 * minute, ok: false, generation: 3, reason: failure }]
         : [{ at: now - 47 * minute, ok: true, generation: 3, reason: '' }],

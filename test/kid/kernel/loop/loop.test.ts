@@ -17,6 +17,7 @@ const none = () => {}
 const events = {
   ...{ leave: none, pressure: none, report: none },
   ...{ room: none, unpark: none, interrupt: none, closing: none, hurry: none },
+  rebalance: none,
 }
 
 t.test('its title says what it does', async (t) => {

@@ -1,0 +1,78 @@
+/** `preforkd reload`: asks for the reload, and shows the progress of a canary while it waits. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { validateReloadMode } from '../../../parent/server/reload-mode.js'
+import type { ServerReport } from '../report/report.js'
+import { canaryHeadline, comparisonText } from './canary-text.js'
+import { type Control, RefusedError } from './ctl-client.js'
+
+/** What the command works with. */
+export interface ReloadJob {
+  readonly control: Control
+  readonly json: boolean
+  readonly force?: boolean | undefined
+  readonly canary?: string | undefined
+  /** Ends the wait, but not the reload. */
+  readonly signal?: AbortSignal
+  write(text: string): void
+}
+
+const hint =
+  'preforkd promote completes it, preforkd rollback ends it, Control-C leaves it running\n'
+
+const pollIntervalMs = 500
+/** About this many lines show the progress, as far as the limits of their interval allow. */
+const progressLines = 30
+const minLineIntervalMs = 2_000
+const maxLineIntervalMs = 60_000
+
+/** @throws UsageError, NoServerError, RefusedError */
+export async function runReload(job: ReloadJob): Promise<void> {
+  const { control, json, force = false, canary, signal, write } = job
+  validateReloadMode({ force, canary })
+  const before = await control.get<ServerReport>('/status').catch((error: unknown) => {
+    // A server that cannot report may still reload.
+    if (!(error instanceof RefusedError)) throw error
+    return undefined
+  })
+  // An older server would ignore the query, and deploy to every kid at once.
+  if (canary !== undefined && before?.canary === undefined) {
+    throw new RefusedError(`the server at ${control.path} is of a release that has no canaries`)
+  }
+  const query = new URLSearchParams()
+  if (force) query.set('force', 'yes')
+  if (canary !== undefined) query.set('canary', canary)
+  const done = new AbortController()
+  const progress = json ? undefined : showProgress(job, before, done.signal)
+  try {
+    const path = query.size === 0 ? '/reload' : `/reload?${query}`
+    const answer = await control.postAndWait(path, signal)
+    write(json ? `${JSON.stringify(answer)}\n` : 'reloaded\n')
+  } catch (error) {
+    if (!signal?.aborted) throw error
+  } finally {
+    done.abort()
+    await progress
+  }
+}
+
+async function showProgress(
+  { control, write }: ReloadJob,
+  before: ServerReport | undefined,
+  done: AbortSignal,
+): Promise<void> {
+  let nextLineAt: number | undefined
+  while (await sleep(pollIntervalMs, true, { signal: done }).catch(() => false)) {
+    // If the server has gone, the answer to the reload says so.
+    const report = await control.get<ServerReport>('/status').catch(() => undefined)
+    const canary = report?.canary
+    if (done.aborted || !report || !canary?.since || canary.durationMs === 0) continue
+    // That one belongs to the reload before, which this one is about to end.
+    if (canary.new.generation === before?.canary?.new.generation) continue
+    if (nextLineAt !== undefined && report.now < nextLineAt) continue
+    write(`canary: ${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`)
+    if (nextLineAt === undefined) write(hint)
+    const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / progressLines)
+    nextLineAt = report.now + Math.min(maxLineIntervalMs, intervalMs)
+  }
+}

@@ -1,0 +1,65 @@
+/** The two releases of a canary, side by side. Counts are those since the canary began. */
+
+import type { CanaryStatus, ComparedRelease } from '../../../parent/server/canary-status.js'
+import type { Preforker } from '../../../parent/server/preforker.js'
+import type { KidStatus } from '../../../parent/server/status.js'
+import { CanarySampler } from '../../scoreboard/parent/canary-sampler.js'
+import { percentile, type RequestSums } from '../../scoreboard/parent/request-sums.js'
+
+export interface ReleaseReport extends ComparedRelease {
+  /** How many of its kids serve. */
+  readonly kids: number
+  /** `errors` as a part of `requests`, from 0 to 1. */
+  readonly errorRate: number
+  /** Response times in milliseconds; null if they are not known. */
+  readonly p50: number | null
+  readonly p99: number | null
+  /** The average resident memory of its kids, in bytes; 0 if it is not known. */
+  readonly rssPerKid: number
+}
+
+export interface CanaryReport extends CanaryStatus {
+  readonly new: ReleaseReport
+  readonly old: ReleaseReport
+}
+
+type MeasuredKid = Pick<KidStatus, 'generation' | 'state'> & { readonly rss: number }
+
+/** Null if no canary runs: by that a client knows that this server can run one. */
+export function canaryReportOf(
+  server: Preforker,
+  canary: CanaryStatus | undefined,
+  kids: readonly MeasuredKid[],
+): CanaryReport | null {
+  if (canary === undefined) return null
+  const { fresh, old } = server.part(CanarySampler)?.sums ?? {}
+  return {
+    ...canary,
+    new: releaseReportOf(canary.new, fresh, kids),
+    old: releaseReportOf(canary.old, old, kids),
+  }
+}
+
+function releaseReportOf(
+  release: ComparedRelease,
+  sums: RequestSums | undefined,
+  kids: readonly MeasuredKid[],
+): ReleaseReport {
+  const serving = kids.filter(
+    ({ generation, state }) =>
+      generation === release.generation && !['pending', 'leaving', 'killed'].includes(state),
+  )
+  const sizes = serving.map(({ rss }) => rss).filter((rss) => rss > 0)
+  const responseTime = (part: number) => {
+    const found = sums && percentile(part, sums)
+    return found === undefined ? null : Math.round(10 * found) / 10
+  }
+  return {
+    ...release,
+    kids: serving.length,
+    errorRate: release.errors / Math.max(1, release.requests),
+    p50: responseTime(0.5),
+    p99: responseTime(0.99),
+    rssPerKid: Math.round(sizes.reduce((sum, rss) => sum + rss, 0) / Math.max(1, sizes.length)),
+  }
+}

@@ -1,0 +1,148 @@
+/** `preforkd reload --canary`, and all that ends a canary. */
+
+import { type Test, test } from 'tap'
+import { ask } from '../clients/http.js'
+import { Traffic } from '../clients/traffic.js'
+import { until } from '../harness/processes.js'
+import { checkRefuses, freePorts, printed, Run } from '../harness/run.js'
+import { Site } from './releases.js'
+
+/** A release that answers with its name and its instance. Every `nth` request fails. */
+const release = (name: string, nth = 0) => ({
+  'server.js': `let count = 0
+    require('node:http').createServer((req, res) => {
+      if (++count % ${nth} === 0) res.statusCode = 500
+      res.end('${name}/' + process.env.NODE_APP_INSTANCE)
+    }).listen(0)`,
+})
+
+async function start(t: Test, flags: readonly string[] = []) {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(['--kids', '2', ...flags, 'current/server.js'])
+  const control = ['--control', site.path('control')]
+  const canary = async (name: string, nth = 0, duration = '10m') => {
+    site.link(name, release(name, nth))
+    const command = new Run(t, ['reload', '--canary', duration, ...control])
+    await until(async () => Boolean((await site.status()).canary?.since), 'the canary')
+    return command
+  }
+  const kids = async () =>
+    (await site.status()).kids
+      .filter(({ state }) => state !== 'leaving')
+      .map(({ generation, index }) => `${generation}/${index}`)
+      .sort()
+  return { site, run, control, canary, kids }
+}
+
+test('a canary is shown beside the old release, outlives its command, and is promoted', async (t) => {
+  const port = await freePorts(1)
+  const { site, run, control, canary, kids } = await start(t, ['--status', `127.0.0.1:${port}`])
+  const traffic = new Traffic(run, { keepAlive: true })
+  t.teardown(() => traffic.stop())
+  await traffic.next()
+  const command = await canary('two')
+  await until(
+    () => /canary: generation 2 has run for .* left; 0 of/.test(command.stdout),
+    'progress',
+  )
+  command.signal('SIGINT')
+  await command.ended
+  await until(async () => ((await site.status()).canary?.new.rssPerKid ?? 0) > 0, 'its memory')
+  await until(() => traffic.texts.includes('two/2'), 'a kept connection to reach the canary')
+  await until(() => traffic.texts.at(-1)?.startsWith('one') === true, 'and the old kids again')
+
+  const status = await site.ctl('status')
+  t.match(status, /^canary +generation 2 has run for \d+s, \d+m left; .*two$/m)
+  t.match(status, /^ +new +2 +1 +\d+ +0% +0 +[\d.]+ ms +[\d.]+ ms +\d+M$/m)
+  t.match(status, /^ +old +1 +2 +\d+ +0% +0 /m)
+  const { text: metrics } = await ask(port, '/metrics')
+  t.match(metrics, /^preforkd_canary_requests_total\{release="new"\} [1-9]/m)
+  t.match(metrics, /^preforkd_canary_response_p99_seconds\{release="old"\} /m)
+  const { text: forStrangers } = await ask(port, '/status')
+  t.match(JSON.parse(forStrangers).canary, { new: { generation: 2 }, old: { generation: 1 } })
+  t.notMatch(forStrangers, site.root)
+
+  t.match(await printed(t, ['promote', ...control]), /^promoted/)
+  t.same(await kids(), ['2/0', '2/1'])
+  t.match(await site.ctl('promote'), /^1: nothing to promote/)
+  await traffic.stop()
+  t.same(
+    traffic.answers.filter(({ status }) => status !== 200),
+    [],
+  )
+  await run.stop(t)
+})
+
+test('a canary with 5 % errors is ended early', async (t) => {
+  const { run, canary, kids } = await start(t)
+  const command = await canary('two', 20)
+  const traffic = new Traffic(run)
+  t.teardown(() => traffic.stop())
+  t.equal(await command.end(t), 1)
+  t.match(command.stderr, /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\)/)
+  t.same(await kids(), ['1/0', '1/1'])
+  await traffic.stop()
+  await run.stop(t)
+})
+
+test('the option canary applies to HUP, and the reload completes when its time is up', async (t) => {
+  const { site, run, kids } = await start(t, ['--canary', '500ms'])
+  site.link('two', release('two'))
+  run.signal('SIGHUP')
+  await run.logged(/^generation 2 has passed its canary/)
+  await run.logged(/^reloaded/)
+  t.same(await kids(), ['2/0', '2/1'])
+  await run.stop(t)
+})
+
+test('a rollback, a new reload and a stop each end a canary at once', async (t) => {
+  const { site, run, canary, kids } = await start(t)
+  const isEnded = async (command: Run, why: RegExp) => {
+    t.equal(await command.end(t), 1)
+    t.match(command.stderr, why)
+  }
+  const two = await canary('two')
+  t.match(await site.ctl('rollback'), /^ended the canary, and kept .*one; .* still points to .*two/)
+  await isEnded(two, /because a rollback was requested/)
+  t.same(await kids(), ['1/0', '1/1'])
+
+  const three = await canary('three')
+  site.link('hotfix', release('hotfix'))
+  t.match(await site.ctl('reload'), /^reloaded/)
+  await isEnded(three, /because another reload or an upgrade was requested/)
+  t.same(await kids(), ['4/0', '4/1'])
+  t.match(await site.status(), { release: { previous: site.path('one') } })
+
+  const five = await canary('five')
+  await run.stop(t)
+  await isEnded(five, /the server (stops|has stopped)/)
+})
+
+test('an upgrade ends a canary at once', async (t) => {
+  const { site, run, canary } = await start(t, ['--upgrade', 'on'])
+  const command = await canary('two')
+  t.match(await site.ctl('upgrade'), /^the new parent is up/)
+  t.equal(await command.end(t), 1)
+  await run.ended
+  t.match(await site.ctl('stop'), /^stopped/)
+})
+
+test('a canary is refused where two releases cannot share the traffic', async (t) => {
+  const { site, run, control } = await start(t, ['--reload-step', 'all'])
+  for (const [flags, code, sentence] of [
+    [['reload', '--canary', '1m'], 1, /canary is not possible: with reloadStep "all"/],
+    [['reload', '--canary', 'soon'], 2, /canary must be/],
+    [['reload', '--canary', '1m', '--force'], 2, /force and canary contradict each other/],
+    [['stop', '--force'], 2, /--force is only for reload/],
+  ] as const) {
+    const command = new Run(t, [...flags, ...control])
+    t.equal(await command.end(t), code)
+    t.match(command.stderr, sentence)
+  }
+  await run.stop(t)
+  for (const flag of ['--reload-step=0', '--reload-step=all', '--listen=off']) {
+    const args = ['--canary=1m', flag, site.path('current', 'server.js')]
+    await checkRefuses(t, args, 2, /^canary is not possible: with /)
+  }
+})

@@ -1,0 +1,123 @@
+/** `preforkd reload` checks the new release on real traffic. */
+
+import { type Test, test } from 'tap'
+import { Traffic } from '../clients/traffic.js'
+import { until } from '../harness/processes.js'
+import { printed, Run } from '../harness/run.js'
+import { app, Site } from './releases.js'
+
+const release = (body: string) => ({
+  'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,
+})
+const good = (name: string) => release(`res.end('${name}')`)
+const bad = release(
+  "console.error(new Error('no DATABASE_URL')); res.statusCode = 500; res.end('bad')",
+)
+
+async function start(t: Test, flags: readonly string[] = [], keepAlive = false) {
+  const site = new Site(t)
+  site.link('one', good('one'))
+  const run = await site.start(['--kids', '2', ...flags, 'current/server.js'])
+  const traffic = new Traffic(run, { keepAlive })
+  t.teardown(() => traffic.stop())
+  await traffic.next()
+  const stop = async () => {
+    await traffic.stop()
+    await run.stop(t)
+  }
+  return { site, run, traffic, stop, control: ['--control', site.path('control')] }
+}
+
+test('reload refuses a release that answers 500, with the evidence; --force deploys it', async (t) => {
+  const { site, run, traffic, stop, control } = await start(t)
+  site.link('bad', bad)
+  const reload = new Run(t, ['reload', ...control])
+  t.equal(await reload.end(t), 1)
+  t.match(
+    reload.stderr,
+    /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; generation 1 goes on/,
+  )
+  t.same(await traffic.next(), ['one'])
+  t.match(await site.status(), { release: { rejected: true }, counters: { lost: 0 } })
+  run.signal('SIGHUP')
+  await until(async () => (await site.status()).reloadsFailed === 2, 'HUP to fail too')
+  t.match(await printed(t, ['reload', '--force', ...control]), /^reloaded/)
+  t.same(await traffic.next(), ['bad'])
+  t.same([...new Set(traffic.texts)], ['one', 'bad'], 'no request is lost')
+  await stop()
+})
+
+test('reload refuses a release that crashes or hangs on requests', async (t) => {
+  const { site, traffic, stop } = await start(t, ['--hang-timeout', '1s'])
+  site.link('crashes', release('setImmediate(() => req.user.name)'))
+  t.match(
+    await site.ctl('reload'),
+    /^1: reload failed: 2 new kids crashed or hung .* at: GET \/cart.*; last error: TypeError/,
+  )
+  site.link('hangs', release('for (;;);'))
+  t.match(await site.ctl('reload'), /^1: reload failed: 2 new kids .* had to be killed/)
+  t.same(await traffic.next(), ['one'])
+  await stop()
+})
+
+test('reload deploys a release that answers 503, and one that never answers', async (t) => {
+  const { site, traffic, stop } = await start(t, ['--leave-timeout', '1s', '--stop-timeout', '1s'])
+  site.link('closed', release("res.statusCode = 503; res.end('closed')"))
+  t.match(await site.ctl('reload'), /^reloaded/)
+  t.same(await traffic.next(), ['closed'])
+  site.link('slow', release("setTimeout(() => res.end('slow'), 3500)"))
+  t.match(await site.ctl('reload'), /^reloaded/)
+  await stop()
+})
+
+test('reload counts the crashes of a server that does not speak HTTP', async (t) => {
+  const site = new Site(t)
+  site.link('one', { 'server.js': app("'one'") })
+  const run = await site.start(['--kids', '1', 'current/server.js'])
+  site.link('two', { 'server.js': app('process.exit(0)') })
+  for (let count = 0; count < 10; count++) await run.ask()
+  let result: string | undefined
+  void site.ctl('reload').then((text) => {
+    result = text
+  })
+  await until(async () => (await run.ask()) === 'one' && result !== undefined, 'the verdict')
+  t.match(result, /^1: reload failed: 2 new kids crashed/)
+  await run.stop(t)
+})
+
+test('reloadCheck off deploys a release that answers 500', async (t) => {
+  const { site, stop } = await start(t, ['--reload-check', 'off'])
+  site.link('bad', bad)
+  t.match(await site.ctl('reload'), /^reloaded/)
+  await stop()
+})
+
+test("a failed check with reloadStep 'all' rolls back where that is possible", async (t) => {
+  const { site, traffic, stop } = await start(t, ['--reload-step', 'all'], true)
+  site.link('bad', bad)
+  t.match(
+    await site.ctl('reload'),
+    /^1: reload failed: .*; rolled back to .*one; .* was not changed/,
+  )
+  t.same(await traffic.next(), ['one'])
+  t.same(
+    traffic.texts.filter((text, at, all) => text !== all[at - 1]),
+    ['one', 'bad', 'one'],
+    'the releases never serve together',
+  )
+  site.link('two', good('two'))
+  t.match(await site.ctl('reload'), /^reloaded/)
+  site.write('two', bad)
+  t.match(await site.ctl('reload'), /; cannot roll back: .* same directory, .* keeps serving$/)
+  await stop()
+})
+
+test('a failed check with reloadStep 0 stops the reload, and never rolls back', async (t) => {
+  const { site, stop } = await start(t, ['--reload-step', '0'])
+  site.link('bad', bad)
+  t.match(await site.ctl('reload'), /^1: reload failed: .*; generation 2 keeps serving beside/)
+  t.match(await site.status(), { reloading: false, kids: [{ generation: 1 }, { generation: 2 }] })
+  site.link('two', good('two'))
+  t.match(await site.ctl('reload'), /^reloaded/)
+  await stop()
+})

@@ -1,0 +1,129 @@
+/** The verdict on a new release, and the statistical test behind it. */
+
+import { test } from 'tap'
+import { fisherExact } from '../../src/core/canary/fisher.js'
+import { type Evidence, type Facts, judgeRelease } from '../../src/core/canary/verdict.js'
+import { randomFrom } from '../../src/tools/herd/statistics/random.js'
+import fc from '../fast-check.js'
+
+function choose(n: number, k: number): bigint {
+  let result = 1n
+  for (let i = 1; i <= k; i++) result = (result * BigInt(n - k + i)) / BigInt(i)
+  return result
+}
+
+test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
+  const trials = fc
+    .integer({ min: 1, max: 120 })
+    .chain((total) => fc.record({ total: fc.constant(total), failed: fc.nat(total) }))
+  const property = fc.property(trials, trials, (a, b) => {
+    const p = fisherExact(a, b)
+    if (a.failed / a.total <= b.failed / b.total) return p === 1
+    const failed = a.failed + b.failed
+    let tail = 0n
+    for (let k = a.failed; k <= Math.min(a.total, failed); k++) {
+      tail += choose(a.total, k) * choose(b.total, failed - k)
+    }
+    const exact = Number(tail) / Number(choose(a.total + b.total, failed))
+    return Math.abs(p / exact - 1) < 1e-7
+  })
+  t.doesNotThrow(() => fc.assert(property))
+})
+
+test('fisherExact: gives a probability for empty and for huge samples', async (t) => {
+  t.equal(fisherExact({ failed: 10, total: 10 }, { failed: 0, total: 0 }), 1)
+  t.equal(fisherExact({ failed: 2e6, total: 1e9 }, { failed: 1e6, total: 1e9 }), 0)
+  const p = fisherExact({ failed: 1e6 + 1, total: 1e9 }, { failed: 1e6, total: 1e9 })
+  t.ok(p > 0.49 && p < 0.51, `${p}`)
+})
+
+const of = (status500: number, requests: number, more: Partial<Evidence> = {}): Evidence => ({
+  requests,
+  status500,
+  errors: status500,
+  crashes: 0,
+  ...more,
+})
+
+function factsOf(fresh: Evidence, old: Evidence, more: Partial<Facts> = {}): Facts {
+  const { ageMs = 100 } = more
+  const attempt = { ageMs, goodResponses: fresh.requests - fresh.status500 }
+  return { fresh, old, durationMs: 0, ageMs, attempt, isQuiet: false, ...more }
+}
+
+test('judgeRelease: thresholds', async (t) => {
+  const long = { durationMs: 600_000, ageMs: 60_000 }
+  const crashed = { attempt: undefined }
+  const table: [string, Evidence, Evidence, Partial<Facts>, string][] = [
+    ['19 good responses', of(0, 19), of(0, 19), {}, 'wait'],
+    ['20 good responses', of(0, 20), of(0, 19), {}, 'pass'],
+    ['3 s without a response', of(0, 0), of(0, 9), { ageMs: 3_000 }, 'pass'],
+    ['no traffic any more', of(0, 0), of(0, 0), { isQuiet: true }, 'pass'],
+    ['10 of 10 against 0 of 7', of(10, 10), of(0, 7), {}, 'status500'],
+    ['10 of 10 against 0 of 6', of(10, 10), of(0, 6), {}, 'wait'],
+    ['9 of 9 after 3 s', of(9, 9), of(0, 500), { ageMs: 3_000 }, 'pass'],
+    ['exactly half', of(30, 60), of(0, 500), {}, 'pass'],
+    ['most, despite many good ones', of(300, 500), of(0, 500), {}, 'status500'],
+    ['as bad as the old one', of(90, 90), of(90, 90), { ageMs: 3_000 }, 'pass'],
+    ['502 in the default check', of(0, 20, { errors: 20 }), of(0, 20), {}, 'pass'],
+    ['one crash', of(0, 0, { crashes: 1 }), of(0, 9), { ...crashed, ageMs: 9_000 }, 'wait'],
+    ['two crashes', of(0, 0, { crashes: 2 }), of(0, 0), crashed, 'crashes'],
+    ['both crash', of(0, 9, { crashes: 2 }), of(0, 9, { crashes: 1 }), crashed, 'pass'],
+    ['the old one rarely', of(0, 0, { crashes: 2 }), of(0, 99, { crashes: 1 }), crashed, 'crashes'],
+    ['a canary before its time', of(0, 900), of(0, 900), long, 'wait'],
+    ['a canary at its time', of(0, 900), of(0, 900), { ...long, ageMs: 600_000 }, 'pass'],
+    ['a canary with 5 % against 0.1 %', of(25, 500), of(2, 2_000), long, 'errorRate'],
+    ['a canary that answers 502', of(0, 500, { errors: 25 }), of(2, 2_000), long, 'errorRate'],
+    ['a canary with 9 errors', of(9, 9), of(0, 9_000), long, 'wait'],
+    ['a canary, significant but small', of(14_000, 1e7), of(10_000, 1e7), long, 'wait'],
+    ['a canary, large but not significant', of(12, 500), of(20, 2_000), long, 'wait'],
+  ]
+  for (const [title, fresh, old, more, verdict] of table) {
+    t.equal(judgeRelease(factsOf(fresh, old, more)), verdict, title)
+  }
+})
+
+/** Sends requests to both releases in turn until there is a verdict, which is asked after each. */
+function tryRelease(
+  random: () => number,
+  rates: { fresh: number; old: number },
+  more: Partial<Facts>,
+) {
+  const fails = (rate: number) => Number(random() < rate)
+  let [fresh, old] = [of(0, 0), of(0, 0)]
+  while (fresh.requests < 5_000) {
+    fresh = of(fresh.status500 + fails(rates.fresh), fresh.requests + 1)
+    old = of(old.status500 + fails(rates.old), old.requests + 1)
+    const verdict = judgeRelease(factsOf(fresh, old, more))
+    if (verdict !== 'wait') return { verdict, requests: fresh.requests }
+  }
+  return { verdict: 'wait', requests: fresh.requests }
+}
+
+test('judgeRelease: refuses at most 1 of 1,000 reloads of an unchanged app', async (t) => {
+  const random = randomFrom(1)
+  for (const rate of [0, 0.01, 0.1, 0.5]) {
+    const runs = Array.from({ length: 1_000 }, () =>
+      tryRelease(random, { fresh: rate, old: rate }, {}),
+    )
+    const refused = runs.filter(({ verdict }) => verdict !== 'pass').length
+    t.ok(refused <= 1, `${refused} refused at an error rate of ${rate}`)
+  }
+})
+
+test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 requests', async (t) => {
+  const random = randomFrom(1)
+  const long = { durationMs: 600_000, ageMs: 60_000 }
+  const runs = Array.from({ length: 200 }, () =>
+    tryRelease(random, { fresh: 0.05, old: 0.001 }, long),
+  )
+  t.same([...new Set(runs.map(({ verdict }) => verdict))], ['errorRate'])
+  const most = Math.max(...runs.map(({ requests }) => requests))
+  t.ok(most <= 1_000, `the slowest took ${most} requests`)
+  for (const rate of [0.001, 0.05, 0.5]) {
+    const same = Array.from({ length: 10 }, () =>
+      tryRelease(random, { fresh: rate, old: rate }, long),
+    )
+    t.same([...new Set(same.map(({ verdict }) => verdict))], ['wait'], `unchanged at ${rate}`)
+  }
+})

@@ -1,0 +1,50 @@
+/** The library's `reload()` on real traffic: the default check, a canary, and `promote()`. */
+
+import { once } from 'node:events'
+import { KidError, UsageError } from 'preforkd'
+import { Site } from '../cli/releases.js'
+import { Traffic } from '../clients/traffic.js'
+import { withServer } from '../harness/served.js'
+
+const release = (body: string) => ({
+  'server.js': `require('node:http').createServer((req, res) => { ${body} }).listen(0)`,
+})
+
+let site: Site
+withServer(
+  'reload() refuses a release that answers 500, and promote() completes a canary',
+  (t) => {
+    site = new Site(t)
+    site.link('one', release("res.end('one')"))
+    return { app: site.path('current', 'server.js'), kids: 1, logs: [/^reload failed/] }
+  },
+  async (t, served) => {
+    const { server } = served
+    const traffic = new Traffic(served, { keepAlive: true })
+    try {
+      await traffic.next()
+      site.link('bad', release("res.statusCode = 500; res.end('bad')"))
+      const error = await server.reload().catch((error: Error) => error)
+      t.type(error, KidError)
+      t.match(
+        error?.message,
+        /^reload failed: (\d+) of \1 requests failed \(old release: 0 of \d+\), such as GET \/cart; generation 1 goes on$/,
+      )
+      await served.event('gone')
+      t.same(await traffic.next(), ['one'])
+      await t.rejects(server.promote(), UsageError)
+      await t.rejects(server.reload(undefined, { canary: 'soon' }), /canary must be/)
+
+      site.link('two', release("res.end('two')"))
+      const reload = server.reload(undefined, { canary: '10m' })
+      t.match(await once(server, 'canary'), [{ generation: 3, durationMs: 600_000 }])
+      await served.until(() => (server.status().canary?.new.requests ?? 0) > 20)
+      t.match(server.status().canary, { new: { generation: 3, errors: 0 }, old: { generation: 1 } })
+      await Promise.all([server.promote(), reload])
+      t.equal(server.status().canary, undefined)
+    } finally {
+      await traffic.stop()
+    }
+    t.same([...new Set(traffic.texts)], ['one', 'bad', 'two'], 'no request is lost')
+  },
+)
