@@ -4,7 +4,7 @@ import { readlinkSync } from 'node:fs'
 import { test } from 'tap'
 import { ask } from '../clients/http.js'
 import { until } from '../harness/processes.js'
-import { printed } from '../harness/run.js'
+import { printed, Run } from '../harness/run.js'
 import { withServer } from '../harness/served.js'
 import { app, Site } from './releases.js'
 
@@ -87,6 +87,20 @@ test('rollback during a reload that then fails does not go back two releases', a
   t.match(await reload, /^1: /)
   t.match(await rollback, `rolled back to ${site.path('two')};`)
   t.equal(await run.ask(), 'two')
+  await run.stop(t)
+})
+
+test('rollback during a canary ends it, and keeps the release that serves', async (t) => {
+  const site = new Site(t)
+  site.link('one', release('one'))
+  const run = await site.start(oneKid)
+  site.link('two', release('two'))
+  const reload = new Run(t, ['reload', '--canary', '10m', '--control', site.path('control')])
+  await until(async () => (await site.status()).states.idle === 2, 'the canary to be up')
+  t.match(await site.ctl('rollback'), `ended the canary, and kept ${site.path('one')};`)
+  t.equal(await reload.end(t), 1)
+  await until(() => run.kids.length === 1, 'the canary to end')
+  t.equal(await site.askReplacement(run), 'one')
   await run.stop(t)
 })
 
