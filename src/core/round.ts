@@ -6,7 +6,7 @@ import type { OpenOrders } from './census.js'
 import { expire, hurry } from './deadlines.js'
 import type { Effect, Event } from './events.js'
 import { noteSleep, starve } from './kids/clock.js'
-import { endReload, failReload, releaseOldKids } from './kids/generations.js'
+import { endReload, failReload } from './kids/generations.js'
 import { askForReport, hearPinged, lookAtLoops, setInspected } from './kids/hanging.js'
 import { lookAfterParked } from './kids/keeping.js'
 import type { Kid } from './kids/kid-record.js'
@@ -195,7 +195,6 @@ function turn(step: Step, depths: readonly number[]): void {
   if (state.phase === 'running') {
     switchOver(step)
     reviewCanary(step)
-    releaseOldKids(step)
   }
   if (state.phase === 'running' || state.phase === 'draining') {
     const unserved = dispatchAll(step, depths)

@@ -130,8 +130,6 @@ export interface Reload {
   failures: number
   /** When all clients go to the new ones together. */
   switchAt: number | undefined
-  /** How many old kids have a successor, and are only held back by the gate. */
-  owed: number
   /** It has failed its check and cannot be taken back. It replaces no further kid. */
   isHalted: boolean
 }

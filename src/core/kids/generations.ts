@@ -41,7 +41,6 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
     most: mostAtOnce(settings, state.pool.firstKids),
     failures: 0,
     switchAt: undefined,
-    owed: 0,
     isHalted: false,
   }
   state.generations.reload = reload
@@ -72,19 +71,11 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
   for (const kid of adopted) if (stays(kid) && kid.stage === 'up') takeOver(step, kid)
 }
 
-/** The gate of a reload: while it is closed, no old kid is told to leave. */
-export function holdsOldKids({ state }: Step): boolean {
+/** Whether old kids must stay: for the verdict of a reload in place, or because that has failed. */
+function holdsOldKids({ state }: Step): boolean {
   const { reload, canary } = state.generations
   if (reload === undefined || !reload.up) return false
   return reload.isHalted || (canary !== undefined && succeedsInPlace(state.settings))
-}
-
-/** Lets the old kids go whose successors came up while the gate was closed. Call it each turn. */
-export function releaseOldKids(step: Step): void {
-  const { reload } = step.state.generations
-  if (reload === undefined || reload.owed === 0 || holdsOldKids(step)) return
-  for (; reload.owed > 0; reload.owed--) letOneGo(step)
-  endReload(step)
 }
 
 /** Stops a reload that cannot be taken back. The remaining old kids stay until the next one. */
@@ -118,10 +109,7 @@ export function takeOver(step: Step, successor: Kid): void {
       if (kid.isApart && kid.outgoing !== '' && !kid.isCanary) letGo(step, kid)
     }
     // In its place, an old one has gone already.
-    if (!successor.isApart && !succeedsInPlace(step.state.settings)) {
-      if (reload !== undefined && holdsOldKids(step)) reload.owed++
-      else letOneGo(step)
-    }
+    if (!successor.isApart && !succeedsInPlace(step.state.settings)) letOneGo(step)
   }
   endReload(step)
 }
