@@ -124,8 +124,8 @@ test('an upgrade ends a canary at once', async (t) => {
   const command = await canary('two')
   t.match(await site.ctl('upgrade'), /^the new parent is up/)
   t.equal(await command.end(t), 1)
-  await run.ended
   t.match(await site.ctl('stop'), /^stopped/)
+  await run.end(t)
 })
 
 test('a canary is refused where two releases cannot share the traffic', async (t) => {

@@ -5,6 +5,7 @@ import type { RequestRecord, RequestRecords } from '../../scoreboard/parent/requ
 import type { Found, Inspection } from '../../stacks/inspection.js'
 import type { MachineReport } from '../report/machine.js'
 import type { KidInFull, KidReport, OptionReport, ServerReport } from '../report/report.js'
+import { canaryHeadline, comparisonLines } from './canary-text.js'
 import {
   age,
   type Column,
@@ -43,9 +44,11 @@ export function serverText(report: ServerReport): string {
       : last.ok
         ? `last reload at ${clock(last.at, now)}`
         : `the last reload failed at ${clock(last.at, now)}: ${last.reason}`
-  const since = report.reloading
-    ? 'replaces older kids now'
-    : `since ${age(now - report.generationSince)}`
+  const isBesideCanary = report.canary?.old.generation === report.generation
+  const since =
+    report.reloading && !isBesideCanary
+      ? 'replaces older kids now'
+      : `since ${age(now - report.generationSince)}`
   const toldSince = overloadToldSince(report)
   const overload =
     toldSince > 0 ? `yes, since ${age(now - toldSince)}` : `no; ${age(report.overloadedFor)} in all`
@@ -56,7 +59,8 @@ export function serverText(report: ServerReport): string {
     ],
     ['phase', `${phaseText(report)}, started ${age(now - report.startedAt)} ago`],
     ['generation', `${report.generation} ${since}; ${reloaded}`],
-    ...releaseLines(report.release),
+    ...releaseLines(report.release, Boolean(report.canary)),
+    ...canaryLines(report),
     ['kids', `${kids.length} of at most ${report.maxKids}: ${inStates.join(', ') || 'none'}`],
     ...eventLoopLines(kids),
     ['held', counted(counters.held, 'connection')],
@@ -78,10 +82,11 @@ export function serverText(report: ServerReport): string {
 }
 
 /** Servers of older versions report no release. */
-function releaseLines(release: ServerReport['release']): [string, string][] {
+function releaseLines(release: ServerReport['release'], hasCanary: boolean): [string, string][] {
   if (release === undefined) return []
   const { current, previous = 'none', next, rejected, frozen } = release
   const lines: [string, string][] = [['release', `${current}; previous: ${previous}`]]
+  if (hasCanary) return lines
   if (rejected) {
     const consequence = frozen
       ? 'no kid is started or recycled until a reload succeeds'
@@ -133,6 +138,15 @@ function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
   const more = loops.length - texts.length
   if (more > 0) texts.push(`${more} more, none of them busier: see preforkd ctl kids`)
   return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
+}
+
+function canaryLines({ canary, release, now }: ServerReport): [string, string][] {
+  if (!canary) return []
+  const where = release?.next === undefined ? '' : `; ${release.next}`
+  return [
+    ['canary', `${canaryHeadline(canary, now)}${where}`],
+    ...comparisonLines(canary).map((line): [string, string] => ['', line]),
+  ]
 }
 
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {

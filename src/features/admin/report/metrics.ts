@@ -7,6 +7,7 @@ import { writeLabels, writeMetric } from '../../metrics/text.js'
 import { partsOfClass } from '../../scoreboard/entry.js'
 import type { RequestSums } from '../../scoreboard/parent/request-sums.js'
 import type { Timings } from '../../timings/in-parent.js'
+import type { CanaryReport, ReleaseReport } from './canary.js'
 import type { EventLoopReport } from './event-loops.js'
 import type { ServerReport } from './report.js'
 
@@ -101,6 +102,8 @@ export function metricsOf(
     ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', by('why', Object.entries(report.clients))],
     ['counter', 'log_lines_dropped_total', 'Log lines that were lost.', counters.logDropped],
     ['counter', 'reloads_total', 'Reloads by result.', by('result', [['ok', report.reloadsDone], ['failed', report.reloadsFailed]])],
+    ['gauge', 'canary', 'Whether a new release is being tried on real traffic.', Number(Boolean(report.canary))],
+    ...(report.canary ? canaryMetrics(report.canary) : []),
     ...(messages === undefined ? [] : trafficMetrics(messages)),
     ['gauge', 'listen_queue', 'Connections that wait at a listener.', byListener(({ waiting }) => waiting)],
     ['gauge', 'listen_queue_limit', 'How many may wait there.', byListener(({ limit }) => limit)],
@@ -149,6 +152,27 @@ function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
   return [
     ['counter', 'http_requests_total', 'Requests that were answered, by status.', by('code', codes)],
     ['histogram', 'http_request_duration_seconds', 'From the head of a request to the end of its response.', { counts, sum }],
+  ]
+}
+
+function canaryMetrics(canary: CanaryReport): Metric[] {
+  const each = (of: (release: ReleaseReport) => number | undefined) =>
+    by('release', [
+      ['new', of(canary.new)],
+      ['old', of(canary.old)],
+    ])
+  const seconds = (milliseconds: number | null) =>
+    milliseconds === null ? undefined : milliseconds / 1_000
+  // biome-ignore format: one a line
+  return [
+    ['gauge', 'canary_generation', 'The generation of each release.', each(({ generation }) => generation)],
+    ['counter', 'canary_requests_total', 'Requests since the canary began.', each(({ requests }) => requests)],
+    ['counter', 'canary_errors_total', 'Those of them with a 5xx status other than 503.', each(({ errors }) => errors)],
+    ['gauge', 'canary_error_ratio', 'Errors as a part of the requests.', each(({ errorRate }) => errorRate)],
+    ['counter', 'canary_crashes_total', 'Kids that crashed or hung since the canary began.', each(({ crashes }) => crashes)],
+    ['gauge', 'canary_response_p50_seconds', 'The median response time since the canary began.', each(({ p50 }) => seconds(p50))],
+    ['gauge', 'canary_response_p99_seconds', 'Its 99th percentile.', each(({ p99 }) => seconds(p99))],
+    ['gauge', 'canary_kid_memory_bytes', 'The average resident memory of a kid.', each(({ rssPerKid }) => rssPerKid)],
   ]
 }
 
