@@ -7,6 +7,7 @@ export const long = [
   'test/explore/further.test.ts',
   // Traffic spikes, simulated and real.
   'test/tools/simulate/overload.test.ts',
+  'test/process/newest-first.test.ts',
   // Keeps all cores busy.
   'test/kid/kernel/loop/delays.test.ts',
   // Waits for the timeout of lingering.

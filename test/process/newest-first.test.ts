@@ -6,8 +6,9 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { ask, bodyOf, Connection } from '../clients/http.js'
-import { placeOf, portOf, type Where } from '../clients/tcp.js'
+import { connectTo, placeOf, portOf, type Where } from '../clients/tcp.js'
 import { shortDirectory } from '../harness/places.js'
+import { signal } from '../harness/processes.js'
 import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { makeCertificate } from './certificates.js'
 
@@ -68,9 +69,13 @@ const ways = {
   'a program': program,
   'a handler module': handler,
   'a program on a Unix socket': (at: string) => ({ ...program, listen: `unix:${at}/s` }),
-  'a program behind TLS': (at: string) => {
+  'a program with TLS': (at: string) => {
     const { cert, key } = makeCertificate(at)
-    return { ...program, listen: '127.0.0.1:0?tls', tlsCert: cert, tlsKey: key }
+    return { ...program, env: { CERT: cert, KEY: key } }
+  },
+  'a handler module behind TLS': (at: string) => {
+    const { cert, key } = makeCertificate(at)
+    return { ...handler, listen: '127.0.0.1:0?tls', tlsCert: cert, tlsKey: key }
   },
 }
 
@@ -108,6 +113,25 @@ for (const [way, options] of Object.entries(ways)) {
     },
   )
 }
+
+withServer(
+  'newest first: the TLS handshake of a client that has gone is skipped',
+  server(ways['a program with TLS']),
+  async (t, served) => {
+    const answers = await newestFirst(served, { ...placeOf(served), secure: true })
+    const { skipped, gaveUp } = served.counters
+    // So that the FIN is there before the kid accepts.
+    const [pid] = served.living as [number]
+    await signal(pid, 'SIGSTOP')
+    const socket = connectTo(placeOf(served))
+    await new Promise<void>((sent) => socket.end('a ClientHello', sent))
+    socket.destroy()
+    await signal(pid, 'SIGCONT')
+    await served.counts(t, { skipped: skipped + 1, gaveUp: gaveUp + 1 })
+    release(t)
+    await Promise.all(answers)
+  },
+)
 
 withServer(
   'newest first: with skipGone off, the requests of clients that have gone run last',
@@ -152,7 +176,11 @@ for (const [way, options] of Object.entries(timeouts)) {
       const answers = await newestFirst(served)
       answers.push(ask(served, { path: '/upload', body: Buffer.alloc(2_000_000, 'x') }))
       const slow = new Connection(served)
-      const stalled = slow.ask({ method: 'POST', path: '/slow', headers: { 'Content-Length': '9' } })
+      const stalled = slow.ask({
+        method: 'POST',
+        path: '/slow',
+        headers: { 'Content-Length': '9' },
+      })
       await waiting(served, 3)
       await delay(2 * timeoutMs)
       t.equal(served.server.status().kids[0]?.waiting, 3, 'all still wait')

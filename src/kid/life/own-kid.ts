@@ -210,6 +210,12 @@ export class OwnKid {
   #awaitRest(): void {
     const { connections } = this
     if (this.hasEnded || this.#asked !== undefined || connections.sockets.size === 0) return
+    if (this.loop.overload.hasQueue && !this.isStopping) {
+      // The parent gives a replaced kid its whole time again once its queue is empty.
+      this.workDeadline = performance.now() + this.#timeToLeave - timeToEnd(this.#timeToLeave)
+      setTimeout(() => this.#awaitRest(), lookEvery).unref()
+      return
+    }
     if (!this.#hears) return
     if (connections.areResting || performance.now() >= this.workDeadline) this.#sayGoodbye()
     else setTimeout(() => this.#awaitRest(), lookEvery).unref()

@@ -60,6 +60,8 @@ function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }
   const begin = server.now
   for (let at = 0; at < spikeMs + afterMs; ) {
     server.clock.after(at, () => {
+      // A real parent keeps new clients out once it stops.
+      if (server.parent.state.phase !== 'running') return
       const request = { after: 0, parts }
       const client = server.connect(0, [request])
       const isPatient = random() < patient

@@ -4,7 +4,16 @@ import { barOf } from '../../../columns.js'
 import type { KidReport, ServerReport } from '../report/report.js'
 import type { Sample } from '../report/samples.js'
 import { canaryHeadline, comparisonLines } from './canary-text.js'
-import { age, counted, overloadToldSince, percent, size, time } from './ctl-tables.js'
+import {
+  age,
+  counted,
+  countWaiting,
+  givingUp,
+  overloadToldSince,
+  percent,
+  size,
+  time,
+} from './ctl-tables.js'
 import { type Part, paragraph, type Style, wrapped } from './top-style.js'
 import type { View } from './top-view.js'
 
@@ -36,11 +45,12 @@ export function headOf(
   columns: number,
   { isPaused, hasGone }: Pick<View, 'isPaused' | 'hasGone'>,
 ) {
-  const { counters, listeners, now, phase } = report
-  const waiting = listeners.reduce((sum, listener) => sum + listener.waiting, 0)
+  const { counters, now, phase } = report
+  const waiting = countWaiting(report)
   const toldSince = overloadToldSince(report)
   const isOver = toldSince > 0
-  const overload = `overloaded for ${age(now - toldSince)}: connections wait and every slot is taken`
+  const why = report.newestFirst ? givingUp : 'connections wait and every slot is taken'
+  const overload = `overloaded for ${age(now - toldSince)}: ${why}`
   const { findings = [] } = report
   const titles = findings.filter(({ title }) => title !== '')
   // A busy machine explains an overload.
@@ -114,11 +124,13 @@ function harmParts(
   { counters, crashes, rss, load }: ServerReport,
   samples: readonly Sample[],
 ): Part[] {
-  const grew = (name: 'lost' | 'shed') => (samples.at(-1)?.[name] ?? 0) > (samples[0]?.[name] ?? 0)
+  const grew = (name: 'lost' | 'shed' | 'gaveUp') =>
+    (samples.at(-1)?.[name] ?? 0) > (samples[0]?.[name] ?? 0)
   const killed = Object.values(counters.kills).reduce((a, b) => a + b, 0)
   return [
     { text: `${counters.lost} lost`, style: grew('lost') ? 'lost' : undefined },
     { text: `${counters.shed} shed`, style: grew('shed') ? 'late' : undefined },
+    { text: `${counters.gaveUp ?? 0} abandoned`, style: grew('gaveUp') ? 'late' : undefined },
     `${counters.cut} cut`,
     counted(killed, 'kill'),
     ...(crashes?.count ? [`${crashes.count} crashed`] : []),

@@ -22,12 +22,11 @@ import {
   remove,
   type SkipRule,
 } from '../book/overload/request-queue.js'
+import type { Book, ConnectionRecord, Event } from '../book/records.js'
 import type { HttpKind, Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
-import type { Connection } from './connection.js'
 import { HangUps } from './hang-ups.js'
 import type { Inheritance } from './inheritance.js'
-import type { Loop } from './loop.js'
 import type { World } from './world.js'
 
 /*
@@ -46,6 +45,26 @@ const sampleIntervalMs = 10
 /** More kids help only if this one waits for a CPU for less than this share of `cpuWindowMs`. */
 const maxCpuWaitShare = 0.1
 const cpuWindowMs = 500
+
+/** What the queue needs of a connection. */
+export interface Connection extends ConnectionRecord {
+  readonly fd: number | undefined
+  readonly isOpen: boolean
+  readonly waits: Work[]
+  readonly lastWork: Work | undefined
+  readonly hasGivenUp: boolean
+  queued: number
+  skip(): void
+}
+
+/** What the queue needs of the kid's loop. */
+interface Loop {
+  readonly book: Book
+  readonly world: World
+  feed(event: Event): void
+  ask(connection: Connection, work: Work): void
+  anyWaitingNow(): boolean
+}
 
 interface QueuedRequest {
   readonly connection: Connection
