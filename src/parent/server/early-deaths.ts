@@ -41,6 +41,11 @@ export class EarlyDeaths {
     this.#tooSlow.add(kid)
   }
 
+  /** Whether the last kid that was not up could not even be spawned. Then its code never ran. */
+  get wasNotSpawned(): boolean {
+    return this.#last.end.spawnError !== undefined
+  }
+
   /** A reload begins. What kids have printed before does not explain it. */
   beginReload(): void {
     this.#last = { ...this.#last, output: undefined }

@@ -127,7 +127,8 @@ export class Reloads {
     const result = this.#result
     this.#life.hasReloaded(false)
     const now = whoServes(parent)
-    parent?.rejectRelease(parent.state.generations.last)
+    // A lack of descriptors or memory says nothing about the code, and must not freeze the pool.
+    if (!this.#life.deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
     await parent?.actions.lastWords
     this.#fail(result, this.#life.deaths.whyNoReload(kid, now, options))
   }
@@ -169,6 +170,7 @@ export class Reloads {
       return `generation ${current} keeps serving${beside}: with reloadStep 0 there is no automatic rollback`
     }
     try {
+      signal.throwIfAborted()
       const { directory } = parent.releases.of(current)
       const release = parent.releases.rollbackTarget(current)
       await this.restore(release, signal)
