@@ -5,6 +5,7 @@
 export const long = [
   // All states and interleavings, within bounds.
   'test/explore/further.test.ts',
+  'test/core/canary-orders.test.ts',
   // Traffic spikes, simulated and real.
   'test/tools/simulate/overload.test.ts',
   'test/process/newest-first.test.ts',

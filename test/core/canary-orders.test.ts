@@ -69,6 +69,8 @@ const pools: Record<string, Partial<CoreSettings>> = {
   elastic: { leastKids: 0, minSpare: 1, maxSpare: 3, maxKids: 4 },
   all: { reloadStep: 'all' },
   'in place': { reloadStep: 0 },
+  'in place, elastic': { reloadStep: 0, leastKids: 0, minSpare: 1, maxSpare: 3, maxKids: 4 },
+  'all, on demand': { reloadStep: 'all', startKids: 1, leastKids: 0, maxKids: 2 },
 }
 
 function play(pool: Partial<CoreSettings>, sequence: readonly Move[]): void {

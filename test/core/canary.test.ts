@@ -152,6 +152,18 @@ test('check with reloadStep 0: a failure stops the reload, and no old kid starts
   t.same([stage.results, generations()], [['canaryFailed', 'reloaded'], '333'])
 })
 
+test('check with reloadStep 0: ends also if a crashed kid has no place for a successor', async (t) => {
+  const shrunk = busyStage({ reloadStep: 0 })
+  const onDemand = busyStage({ reloadStep: 0, startKids: 1, leastKids: 0 })
+  for (const stage of [shrunk, onDemand]) {
+    stage.reload('good')
+    stage.feed({ type: 'resize', by: -1 })
+    stage.crash('new')
+    stage.pass(5_000)
+    t.same(stage.results, ['reloaded'])
+  }
+})
+
 test('canary: has its own index and the share of one kid, until its time is up', async (t) => {
   const stage = new Stage({ startKids: 3 })
   stage.reload('good', minute)

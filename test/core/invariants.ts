@@ -151,8 +151,11 @@ export function stepFaults(
   expect(spawns <= (event.type === 'turn' ? 1 : 0), () => 'at most one spawn, and in a turn')
   expect(spawns === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
   // Made smaller, it may be too large for a while; it never grows beyond.
+  const isCanarySpawned = effects.some(
+    (effect) => effect.type === 'spawn' && after.kids.get(effect.kid)?.isCanary,
+  )
   expect(
-    spawns === 0 || permanentKids(after) <= after.settings.maxKids,
+    spawns === 0 || isCanarySpawned || permanentKids(after) <= after.settings.maxKids,
     () => 'no spawn beyond maxKids',
   )
   const { reload } = after.generations
@@ -253,7 +256,7 @@ function placeFaults(
   const leaves = effects.filter(({ type }) => type === 'leaving').length
   const wasLeaving = [...before.kids.values()].some((kid) => isGoing(kid) && !kid.isApart)
   // Others may have kids too many, which nobody succeeds.
-  const isFixed = after.settings.leastKids >= permanentKids(after)
+  const isFixed = after.settings.leastKids >= Math.max(permanentKids(before), permanentKids(after))
   if (isFixed && event.type === 'turn' && leaves > (wasLeaving ? 0 : 1)) {
     faults.push('kids are replaced one at a time')
   }

@@ -14,7 +14,7 @@ import type { CoreSettings } from '../settings.js'
 import { type Step, wake } from '../step.js'
 import { kidsOfCanary } from './canary-kids.js'
 import { type Canary, newCanary } from './canary-record.js'
-import { rebalance, updateShare } from './share.js'
+import { isServing, rebalance, updateShare } from './share.js'
 import { checkDurationMs, type Facts, judgeRelease, minCrashes } from './verdict.js'
 
 /*
@@ -115,7 +115,7 @@ export function noteKidUp(step: Step, kid: Kid): void {
     if (isRecycled && !isGoing(other)) tellToLeave(step, other, other.outgoing)
   }
   canary.shareFrom = { fresh: canary.fresh.requests, old: canary.old.requests }
-  canary.attempt ??= { upAt: now, goodBefore: canary.fresh.requests - canary.fresh.status500 }
+  canary.attempt ??= newAttempt(canary, now)
   if (canary.fresh.crashes === 0) canary.witness = kid.number
   if (canary.upAt !== undefined) return
   canary.upAt = now
@@ -164,6 +164,8 @@ export function reviewCanary(step: Step): void {
     return
   }
   if (canary.upAt === undefined) return
+  // After a crash, another new kid that serves already is the second attempt.
+  if (kids.some(isServing)) canary.attempt ??= newAttempt(canary, now)
   updateShare(state, canary)
   const verdict = judgeRelease(factsOf(step, canary, kids, canary.upAt))
   if (verdict !== 'wait' && verdict !== 'pass') {
@@ -191,8 +193,15 @@ export function reviewCanary(step: Step): void {
   }
 }
 
+function newAttempt({ fresh }: Canary, now: number): NonNullable<Canary['attempt']> {
+  return { upAt: now, goodBefore: fresh.requests - fresh.status500 }
+}
+
 function factsOf({ state, now }: Step, canary: Canary, kids: readonly Kid[], upAt: number): Facts {
-  const { fresh, old, durationMs, attempt } = canary
+  const { fresh, old, durationMs, isBeside } = canary
+  // A pool on demand replaces a crashed kid only for a client, and none may come.
+  const isVacant = !isBeside && kids.length === 0
+  const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
   const { lastAt, responses } = state.traffic
   // A connection is counted when it begins, and is good only when it has ended.
   const unfinished = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)

@@ -17,7 +17,8 @@ import type { Canary } from './canary-record.js'
  * soonest. A long canary gets as many as one old kid.
  */
 
-function isServing({ stage, isApart }: Kid): boolean {
+/** Whether a kid takes clients. */
+export function isServing({ stage, isApart }: Kid): boolean {
   return stage === 'up' && !isApart
 }
 

@@ -1,5 +1,6 @@
 /** Generations: a reload starts new kids beside the old ones, or in their place. For each that comes up an old one leaves. */
 
+import { kidsOfCanary } from '../canary/canary-kids.js'
 import type { Canary } from '../canary/canary-record.js'
 import { mostAtOnce } from '../pool/pace.js'
 import { succeedsInPlace } from '../pool/places.js'
@@ -75,7 +76,10 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
 function holdsOldKids({ state }: Step): boolean {
   const { reload, canary } = state.generations
   if (reload === undefined || !reload.up) return false
-  return reload.isHalted || (canary !== undefined && succeedsInPlace(state.settings))
+  if (reload.isHalted) return true
+  if (canary === undefined || !succeedsInPlace(state.settings)) return false
+  // If the new kid has died and its place is gone, an old one must make room for the next.
+  return kidsOfCanary(state, canary).length > 0
 }
 
 /** Stops a reload that cannot be taken back. The remaining old kids stay until the next one. */
