@@ -39,8 +39,11 @@ export type Event =
   | ({ type: 'meddled' } & Meddled)
   /** A program has opened a listener. It gets the next number, or has had this one before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean }
-  /** The program of a kid serves a listener, or no longer does. */
-  | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean }
+  /**
+   * The program of a kid serves a listener, or no longer does. `atOnce`: the program that closes its
+   * server needs the address itself.
+   */
+  | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean; atOnce?: boolean }
   /** What is known of the memory now; undefined if it does not limit the pool. */
   | { type: 'memory'; memory: Memory | undefined }
   /** There is no memory for one more kid, and some have been leaving for long. */

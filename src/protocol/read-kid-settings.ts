@@ -58,6 +58,7 @@ const addedLater = {
   overload: 'graceful',
   maxKids: 1,
   hasClients: true,
+  waitForWork: 'on',
   // No value: such a parent knows none of the lines about an overload.
   queueOrder: undefined,
 } as const

@@ -7,7 +7,7 @@ import { ask } from '../clients/http.js'
 import type { Where } from '../clients/tcp.js'
 import { shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
-import { freePorts, Run } from '../harness/run.js'
+import { freePorts, printed, Run } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
 
 /** The body of the answer over a new connection, or what became of it instead. */
@@ -97,14 +97,17 @@ test('a reload says that another address on the same port needs a restart', asyn
   const port = await freePorts(1)
   // Each kid probes another address first, which is no reason to warn.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
-  const { deploy, run } = await start(t, `${probe}; open(${port}, '0.0.0.0')`, '--kids', '2')
+  const control = ['--control', join(shortDirectory(t), 'control')]
+  const wide = `${probe}; open(${port}, '0.0.0.0')`
+  const { deploy, run } = await start(t, wide, '--kids', '2', ...control)
   t.same(run.lines(/needs a restart/), [])
   deploy.write(program(`open(${port})`))
-  run.signal('SIGHUP')
+  const [first, ...others] = (await printed(t, ['reload', ...control])).trimEnd().split('\n')
+  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: another address on the same port needs a restart`
+  t.match(first, /^reloaded /)
+  t.same(others, [warning], 'the command says it')
   await run.logged(/^reloaded: generation 2/)
-  t.same(run.lines(/needs a restart/), [
-    `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: another address on the same port needs a restart`,
-  ])
+  t.same(run.lines(/needs a restart/), [warning], 'the log says it once')
   await run.stop(t)
 })
 

@@ -31,11 +31,8 @@ export const minPortWaitMs = 10_000
 /** A port that was opened later than this is no part of the startup. */
 const maxLateByMs = 60_000
 
-/** `atOnce`: the program that closes its server needs the address itself. */
-export type ListensEvent = Extract<Event, { type: 'listens' }> & { atOnce?: boolean }
-
 /** The program of a kid serves a listener, or no longer does. */
-export function onListens(step: Step, event: ListensEvent): void {
+export function onListens(step: Step, event: Extract<Event, { type: 'listens' }>): void {
   const { state, now } = step
   const kid = kidOf(state, event.kid)
   const listener = listenerOf(state, event.listener)

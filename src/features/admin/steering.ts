@@ -30,9 +30,12 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
   const steered = () => server.service ?? server
   const acts: Readonly<Record<string, Act>> = {
     // ?force=yes or ?canary=10m. Answers when the new kids have taken over.
-    '/reload': ({ query }) => {
+    '/reload': async ({ query }) => {
       const mode = reloadModeOf(query)
-      return made(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
+      await made(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
+      const { generation, warnings } = server.unapplied ?? {}
+      const applies = generation === server.parent?.state.generations.current
+      return { body: { ok: true, ...(applies && { warnings }) } }
     },
     '/promote': () => made(() => server.promote()),
     '/rollback': async () => ({ body: { ok: true, ...(await made(() => steered().rollback())) } }),

@@ -23,7 +23,10 @@ attachToServers((server) => {
   const warnOfKeptAddresses = () => {
     const { parent, log } = server
     if (parent === undefined) return
-    for (const warning of places?.keptAddresses.takeWarnings(parent) ?? []) log.warn(warning)
+    const warnings = places?.keptAddresses.takeWarnings(parent) ?? []
+    if (warnings.length === 0) return
+    for (const warning of warnings) log.warn(warning)
+    server.unapplied = { generation: parent.state.generations.current, warnings }
   }
   return {
     check(options) {
@@ -49,7 +52,7 @@ attachToServers((server) => {
       return places?.forKid(numbers.number, open) ?? { settings: () => ({ portWaitMs }) }
     },
     hear({ type }) {
-      if (type === 'up') warnOfKeptAddresses()
+      if (type === 'up' || type === 'reloaded') warnOfKeptAddresses()
     },
     // A program may listen after its kid is up.
     look: warnOfKeptAddresses,

@@ -58,6 +58,8 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   readonly closed: Promise<void>
   /** The service that runs this server, if there is one. @internal */
   service: ServerService | undefined
+  /** What the latest generation asked for in vain. Whoever has reloaded must learn of it. @internal */
+  unapplied: { readonly generation: number; readonly warnings: readonly string[] } | undefined
   /** For a service. @internal */
   readonly reloads: Reloads
   /** For features. @internal */

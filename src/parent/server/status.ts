@@ -143,7 +143,7 @@ export function readStatus(
     listeners: listeners.map((listener, number) => ({
       name: listener.name,
       address: formatListenAddress(listener.address),
-      waiting: depths[number] ?? 0,
+      waiting: Math.max(0, depths[number] ?? 0),
       ...(state.listeners[number]?.open === true ? backlogOf(listener) : unknownBacklog),
       accepted: state.listeners[number]?.accepted ?? 0,
     })),

@@ -47,7 +47,8 @@ export async function runReload(job: ReloadJob): Promise<void> {
   try {
     const path = query.size === 0 ? '/reload' : `/reload?${query}`
     const answer = await control.postAndWait(path, signal)
-    write(json ? `${JSON.stringify(answer)}\n` : 'reloaded\n')
+    const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
+    write(json ? `${JSON.stringify(answer)}\n` : `${['reloaded', ...warnings].join('\n')}\n`)
   } catch (error) {
     if (!signal?.aborted) throw error
   } finally {

@@ -2,7 +2,6 @@
 
 import type { Kid } from '../../../core/kids/kid-record.js'
 import {
-  type ListensEvent,
   minPortWaitMs,
   portWaitMs,
 } from '../../../core/listeners/program-places.js'
@@ -131,8 +130,7 @@ export class ProgramPlaces {
   #close(kid: KidNumber, listener: ListenerNumber, atOnce: boolean): void {
     this.keptAddresses.onClose(kid, listener)
     if (!this.#parent.state.kids.has(kid)) return
-    const event: ListensEvent = { type: 'listens', kid, listener, on: false, atOnce }
-    this.#parent.tell(event)
+    this.#parent.tell({ type: 'listens', kid, listener, on: false, atOnce })
   }
 
   /** Opens an address, or finds the listener that has its port. */
