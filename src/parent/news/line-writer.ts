@@ -62,8 +62,11 @@ export class LineWriter {
     if (!this.#isWriting) this.#switchFile()
   }
 
-  /** Writes what waits in one blocking attempt: for a process that exits without `close`. */
-  flushSync(): void {
+  /**
+   * Writes what waits in one blocking attempt: for a process that exits without `close`. Not
+   * called `flushSync`: pino calls that after each fatal line, which would overtake a write under way.
+   */
+  flushAtExit(): void {
     try {
       if (this.#waiting.length > 0) writeSync(this.#fd, this.#takeWaiting())
     } catch {

@@ -61,7 +61,7 @@ export function openOnStderr({ logLevel, name }: LogWishes, { lines, through }: 
 const openWriters = new Set<LineWriter>()
 
 function flushOpenWriters(): void {
-  for (const writer of openWriters) writer.flushSync()
+  for (const writer of openWriters) writer.flushAtExit()
 }
 
 /** Logs that the log has a gap. */
