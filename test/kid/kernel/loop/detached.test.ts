@@ -37,7 +37,7 @@ function made(count: number) {
     while (!isTrue()) await new Promise<void>((resolve) => (wake = resolve))
     clearInterval(alive)
   }
-  return { all, add, ends, told, dropped, until }
+  return { all, add, ends, told, dropped, until, now }
 }
 
 for (const [count, within, gap] of [
@@ -46,10 +46,11 @@ for (const [count, within, gap] of [
   [2_000, 400, 0.2],
 ] as const) {
   t.test(`${count} within ${within} ms are told ${gap} ms apart`, async (t) => {
-    const { all, told, until } = made(count)
+    const { all, told, until, now } = made(count)
+    // Not when the first is told: the process may lose its core before that.
+    const first = now()
     all.terminateAll('drain', within)
     if (gap > 1) t.equal(told.length, 1, 'the first at once')
-    const first = told[0]?.at ?? 0
     await until(() => told.length === count)
     // Later than that on a busy machine, but never earlier.
     const early = told.filter(({ at }, i) => at - first < i * gap - 1)
