@@ -263,14 +263,14 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   // What nobody is ordered for yet, and none of these kids will be.
   let spare = waiting - standing
   for (const { count } of shares) spare -= count
-  for (const { kid, count: share } of shares) {
+  for (const { kid, count: share, isForQueue } of shares) {
     const ahead = part > share ? aheadFor(state, kid, part, share + spare) : 0
     if (ahead > share) {
       spare -= ahead - share
       giveOrder(step, kid, number, ahead, 'standing')
     } else {
       unserved -= share
-      giveOrder(step, kid, number, share, isQueued ? 'queue' : 'plain')
+      giveOrder(step, kid, number, share, isForQueue ? 'queue' : 'plain')
     }
   }
   if (out === 0 && unserved === waiting && (isQueued ? hasFoundNothing : hasAnyAt)(step, number)) {

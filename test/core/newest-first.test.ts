@@ -67,6 +67,27 @@ t.test('newest first: a listener without HTTP clients waits for a free slot', as
   t.match(ofType(scene.turn(), 'order'), [{ kid: 1, listener: 1, count: 1, forQueue: undefined }])
 })
 
+t.test('newest first: a kid whose slots are held by long requests gets no more', async (t) => {
+  const scene = overloaded()
+  scene.finishes(2)
+  t.strictSame(orders(scene.rush(1)), ['2 x 64'], 'a kid with a free slot comes first')
+  queue(scene, 2, 1)
+  scene.pass(500)
+  t.strictSame(orders(scene.rush(1)), ['2 x 64'], 'although its queue is longer')
+  t.strictSame(orders(scene.pass(10)), [], 'and although its order is late')
+})
+
+t.test('newest first: a kid that ignores lifo is ordered for its free slots', async (t) => {
+  const scene = Scene.ready()
+  scene.says(1, 'overload on')
+  scene.turn()
+  for (const line of ['queues 0', 'queued 1']) scene.says(1, line)
+  t.match(ofType(scene.rush(3), 'order'), [
+    { kid: 2, count: 1, forQueue: undefined },
+    { kid: 1, count: 64, forQueue: true },
+  ])
+})
+
 t.test('newest first: all queues together stay within backlog', async (t) => {
   const scene = overloaded({ backlog: 10 })
   t.strictSame(orders(scene.rush(50)), ['1 x 5', '2 x 5'])

@@ -8,7 +8,7 @@ import type { Test } from 'tap'
 import { ask, bodyOf, Connection } from '../clients/http.js'
 import { connectTo, placeOf, portOf, type Where } from '../clients/tcp.js'
 import { shortDirectory } from '../harness/places.js'
-import { signal } from '../harness/processes.js'
+import { signal, within } from '../harness/processes.js'
 import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { makeCertificate } from './certificates.js'
 
@@ -193,6 +193,26 @@ for (const [way, options] of Object.entries(timeouts)) {
     },
   )
 }
+
+withServer(
+  'newest first: after a request that has waited, headersTimeout applies to the next one',
+  server(timeouts['a program']),
+  async (t, served) => {
+    const answers = await newestFirst(served)
+    const connection = new Connection(served)
+    answers.push(connection.ask('/waits'))
+    await waiting(served, 2)
+    release(t)
+    await Promise.all(answers)
+    const parts: Buffer[] = []
+    connection.socket.on('data', (part) => parts.push(part)).write('GET / HTTP/1.1\r\nA: ')
+    const trickle = setInterval(() => connection.socket.write('a'), 50)
+    await within(connection.closed, 'the slow client to be dropped').finally(() =>
+      clearInterval(trickle),
+    )
+    t.match(Buffer.concat(parts).toString(), /^HTTP\/1.1 408 /)
+  },
+)
 
 withServer(
   'newest first: a reload, and then a stop, serve the queue of the draining kid',

@@ -1,8 +1,9 @@
 /** Newest first: while clients give up in a standing queue, the queue moves from the kernel into the kids. */
 
 import type { Status } from '../../protocol/statuses.js'
-import { type Kid, listensAt } from '../kids/kid-record.js'
-import { isBlocked } from '../kids/kid-states.js'
+import { rankOf } from '../canary/share.js'
+import { isFull, type Kid, listensAt } from '../kids/kid-record.js'
+import { isBlocked, isIdle } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
 import type { Share } from '../orders/choose.js'
 import { unansweredBy } from '../orders/orders.js'
@@ -25,6 +26,8 @@ import { mayReorder } from './queue-order.js'
 
 /** The most connections of one order. The kid reads their requests in one turn of its event loop. */
 const maxBatch = 64
+/** A full kid that has started nothing for this long gets no more, while others can take them. */
+const stuckAfterMs = 500
 
 export type OverloadStatus = Extract<
   Status,
@@ -112,7 +115,7 @@ export function isQueuedInKids(state: State, listener: ListenerNumber): boolean 
  * have come. Besides, the length of a Unix socket's backlog is not known.
  */
 export function shareToQueues(
-  { state }: Step,
+  { state, now }: Step,
   { number, attempt }: ListenerState,
   waiting: number,
   minKids: number,
@@ -123,14 +126,35 @@ export function shareToQueues(
   let room = state.settings.backlog - queuedInKids(state)
   for (const kid of all) if (kid.order?.isForQueue) room -= unansweredBy(kid)
   // A kid that blocks must not keep all the room for itself.
-  const count = Math.min(maxBatch, Math.ceil(room / queueing.length))
-  if (count <= 0) return []
-  const wanted = Math.max(minKids, Math.ceil(waiting / count))
-  return queueing
-    .filter((kid) => !kid.order && !isBlocked(kid) && kid.emptyAttempt[number] !== attempt)
-    .sort((a, b) => a.queued - b.queued)
-    .slice(0, Math.min(wanted, maxKids, Math.floor(room / count)))
-    .map((kid) => ({ kid, count }))
+  const batch = Math.min(maxBatch, Math.ceil(room / queueing.length))
+  const areAllStuck = queueing.every((kid) => isStuck(kid, now))
+  const isAble = (kid: Kid) => {
+    if (kid.emptyAttempt[number] === attempt) return false
+    // A kid of an earlier release takes one connection for each free slot, as always.
+    if (!queueing.includes(kid)) return isIdle(kid) && listensAt(kid, number)
+    return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
+  }
+  const { canary } = state.generations
+  const loadOf = (kid: Kid) => kid.queued + Number(isFull(kid))
+  const compare = (a: Kid, b: Kid) =>
+    (canary && rankOf(canary, a) - rankOf(canary, b)) || loadOf(a) - loadOf(b)
+  const shares: Share[] = []
+  let left = waiting
+  for (const kid of all.filter(isAble).sort(compare)) {
+    if (shares.length >= maxKids || (left <= 0 && shares.length >= minKids)) break
+    const isForQueue = queueing.includes(kid)
+    const count = isForQueue ? Math.min(batch, room) : 1
+    if (count <= 0) continue
+    shares.push({ kid, count, isForQueue })
+    left -= count
+    if (isForQueue) room -= count
+  }
+  return shares
+}
+
+/** Whether long requests have taken all slots, so that the kid could not start what it queues. */
+function isStuck(kid: Kid, now: number): boolean {
+  return !kid.stretches && isFull(kid) && now - (kid.holds.at(-1)?.since ?? now) >= stuckAfterMs
 }
 
 /** Whether a kid that queues is not ordered because it has just answered 0. */

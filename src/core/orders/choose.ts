@@ -14,6 +14,8 @@ import { census, type Step } from '../step.js'
 export interface Share {
   kid: Kid
   count: number
+  /** The connections need no slots: see newest-first.ts. */
+  isForQueue?: boolean
 }
 
 /**

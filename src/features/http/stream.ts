@@ -42,7 +42,11 @@ export function noteResponse(response: ServerResponse, notes: Notes): void {
 export class Http2Request implements Work {
   state: Work['state'] = 'over'
   timer: Work['timer']
-  readonly isSafe: boolean
+  /**
+   * Only safe requests are queued in an overload. Node.js destroys a stream whose client closes, so
+   * any other could not run later, as it must.
+   */
+  declare readonly isSafe?: true
   readonly #stream: ServerHttp2Stream & Carrier
   readonly #path: string | undefined
   readonly #slot: Slot | undefined
@@ -68,7 +72,7 @@ export class Http2Request implements Work {
   ) {
     this.#stream = stream
     this.#path = headers[':path']
-    this.isSafe = isSafeMethod(headers[':method'])
+    if (isSafeMethod(headers[':method'])) this.isSafe = true
     this.#slot = slot
     this.#over = over
     this.#limits = limits

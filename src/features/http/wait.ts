@@ -54,6 +54,8 @@ export class RequestWait {
    */
   postponeTimeout(report: () => boolean): boolean {
     if (this.#reportTimeout !== undefined) return false
+    // Then it is about the head of the next request.
+    if (this.#waitedMs !== undefined && this.#request.isComplete()) return false
     this.#reportTimeout = report
     if (this.#waitedMs !== undefined) this.#timeOutLater()
     return true

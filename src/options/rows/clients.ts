@@ -89,8 +89,8 @@ export const clientRows = {
     // nginx does the same (its status 499), and so does unicorn with check_client_connection.
     default: 'on',
     plainDefault: 'off',
-    usually: 'on for http and scgi, off for tcp; for app, on only while clients are giving up',
-    meaning: 'Whether to skip a connection if its client has gone while it waited.',
+    meaning:
+      'Whether to skip a connection if its client has gone while it waited. For app, GET requests are skipped in an overload unless you set off.',
     readers: ['kid'],
     excludes: [onlyOfHandlers],
   },

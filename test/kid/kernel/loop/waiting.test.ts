@@ -15,6 +15,7 @@ function made(shedAfter?: number) {
   const timers = new Set<{ at: number; call: () => void }>()
   const world = {
     ...{ setTitle: none, setImmediate: none, watch: none, isReadable: () => true, now: () => now },
+    idleTime: () => 0,
     setTimeout(call: () => void, time: number) {
       const timer = { at: now + time, call, unref: () => timer }
       timers.add(timer)
@@ -25,7 +26,7 @@ function made(shedAfter?: number) {
   const settings = { serves: { kind: 'handler' }, slots: 1, lateAfter: 5, shedAfter }
   const inheritance = { number: 1, listeners: [{ fd: 3 }], features: new Set(), settings }
   const loop = new Loop(world, inheritance as unknown as Inheritance, {} as Commands)
-  const owner = { loop, world, settings, parks: true, crowd: { grown: none } }
+  const owner = { loop, world, sockets: [], settings, parks: true, crowd: { grown: none } }
   const heard: string[] = []
   /** A request on an idle connection. Returns what ends it. */
   const ask = (name: string) => {
