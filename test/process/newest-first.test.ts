@@ -119,6 +119,7 @@ withServer(
   server(ways['a program with TLS']),
   async (t, served) => {
     const answers = await newestFirst(served, { ...placeOf(served), secure: true })
+    await served.until(() => served.counters.held === 2, 'the impatient clients to be counted')
     const { skipped, gaveUp } = served.counters
     // So that the FIN is there before the kid accepts.
     const [pid] = served.living as [number]
