@@ -16,7 +16,13 @@ withServer(
   (t) => {
     site = new Site(t)
     site.link('one', release("res.end('one')"))
-    return { app: site.path('current', 'server.js'), kids: 1, logs: [/^reload failed/] }
+    return {
+      app: site.path('current', 'server.js'),
+      kids: 1,
+      // The scoreboard counts the responses. Its option ties this test to that feature.
+      slowAfter: 'off',
+      logs: [/^reload failed/],
+    }
   },
   async (t, served) => {
     const { server } = served

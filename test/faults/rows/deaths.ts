@@ -247,7 +247,9 @@ export const deaths: readonly Row[] = [
       const seconds = (performance.now() - begun) / 1_000
       // At most all three others each time.
       assert.ok(spawns <= 4 + 3 * (10 * seconds + 2), `${spawns} spawns in ${seconds} s`)
-      assert.ok(spawns >= 7, `${spawns} spawns`)
+      // If the first kid of a reload was among the victims, its code counts as rejected.
+      const isFrozen = server.lines(/was rejected: no kid is started/).length > 0
+      assert.ok(spawns >= 7 || isFrozen, `${spawns} spawns`)
       await server.logged(/no further spawn for \d+ s$|ended by SIGKILL/)
     },
   },
