@@ -1,7 +1,7 @@
 /** Handles every line from a kid, in every state. A line is checked first, so a wrong one changes nothing. */
 
 import { MAX_REPORTED, PARKED_SEQ } from '../protocol/limits.js'
-import type { Status } from '../protocol/statuses.js'
+import { STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
 import { noteKidUp } from './canary/canary.js'
 import { settingsOfKid } from './canary/canary-kids.js'
 import { awaitsOthers, takeOver } from './kids/generations.js'
@@ -130,8 +130,8 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     case 'leaving':
       if (kid.saidLeaving) return 'said leaving twice'
       kid.saidLeaving = true
-      // Programs send themselves SIGTERM when they catch a fatal error.
-      if (status.reason !== 'SIGTERM') kid.isDismissed = true
+      // Programs send themselves SIGTERM, or close their server, when they catch a fatal error.
+      if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING) kid.isDismissed = true
       finishSoon(step, kid)
       effects.push({ type: 'leaving', kid: kid.number, reason: status.reason })
       return undefined

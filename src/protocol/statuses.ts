@@ -38,6 +38,9 @@ export type Status =
   | { type: 'queues'; listener: number }
   | { type: 'queued'; count: number }
 
+/** The reason in `leaving` of a program that has closed its last server or left the cluster. */
+export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
+
 const ERRNO = /^E[A-Z0-9]{1,15}$/
 /** What may follow the slots in `idle`: some of these words, in this order. */
 const abilityWords = ['next', 'clients', 'pings', 'more'] as const

@@ -1,7 +1,7 @@
 /** A kid of ours: what it has in hand, and how it ends. One in its process. */
 
 import { exitCodes } from '../../errors.js'
-import type { Status } from '../../protocol/statuses.js'
+import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { isFree } from '../kernel/book/book.js'
 import type { Handler } from '../kernel/handler/handler.js'
 import { Connections } from '../kernel/loop/connections.js'
@@ -135,6 +135,11 @@ export class OwnKid {
     this.loop.feed({ type: 'tell', status })
   }
 
+  /** Drains like `recycle()`, but the check of a reload counts it as a crash. */
+  leaveAfterClose(): void {
+    this.#leaveBecause('recycle', STOPPED_LISTENING)
+  }
+
   /** Has features take part in each connection before its handler. */
   async behindFeatures(handler: Handler, spoken?: Spoken): Promise<Handler> {
     let first = handler
@@ -158,10 +163,10 @@ export class OwnKid {
     this.#detached.terminateAll(reason, time * partForLongOnes)
   }
 
-  #leaveBecause(reason: string): void {
+  #leaveBecause(reason: string, forParent = reason): void {
     if (this.#drain.signal.aborted) return
     // Before its first `idle`, the kid has promised nothing, so there is nothing to say.
-    if (this.isUp) this.tell({ type: 'leaving', reason })
+    if (this.isUp) this.tell({ type: 'leaving', reason: forParent })
     this.#leave(reason)
   }
 

@@ -287,7 +287,7 @@ export class App {
   }
 
   #recycle(): void {
-    if (this.#isUp) this.#own.handle.recycle()
+    if (this.#isUp) this.#own.leaveAfterClose()
   }
 
   /** Settles when the program listens again, or with false when it has had its time for that. */
