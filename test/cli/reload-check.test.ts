@@ -105,6 +105,8 @@ test("a failed check with reloadStep 'all' rolls back where that is possible", a
     ['one', 'bad', 'one'],
     'the releases never serve together',
   )
+  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has been restored already$/)
+  t.same(await traffic.next(), ['one'])
   site.link('two', good('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
   site.write('two', bad)
@@ -119,5 +121,43 @@ test('a failed check with reloadStep 0 stops the reload, and never rolls back', 
   t.match(await site.status(), { reloading: false, kids: [{ generation: 1 }, { generation: 2 }] })
   site.link('two', good('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
+  t.match(await site.status(), { release: { previous: site.path('one') } })
+  await stop()
+})
+
+test('rollback never returns to a release that has failed with reloadStep 0', async (t) => {
+  const { site, traffic, stop } = await start(t, ['--reload-step', '0', '--kids', '1'])
+  site.link('bad', bad)
+  t.match(await site.ctl('reload'), /^1: reload failed/)
+  t.match(await site.ctl('rollback'), /^rolled back to .*one;/)
+  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has been restored already$/)
+  t.same(await traffic.next(), ['one'])
+  await stop()
+})
+
+test('rollback refuses the previous release once a reload of it has failed', async (t) => {
+  const { site, traffic, stop, control } = await start(t)
+  site.link('bad', bad)
+  t.match(await printed(t, ['reload', '--force', ...control]), /^reloaded/)
+  t.match(await site.ctl('rollback'), /^rolled back to .*one;/)
+  await traffic.next()
+  t.match(await site.ctl('reload'), /^1: reload failed/)
+  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*bad, was rejected$/)
+  t.same(await traffic.next(), ['one'])
+  await stop()
+})
+
+test('reload refuses a release that closes its server on an error and exits later', async (t) => {
+  const { site, run, traffic, stop } = await start(t)
+  // The request keeps the server open until the kid has begun to drain.
+  site.link('closes', {
+    'server.js': `const server = require('node:http').createServer((req, res) => {
+      server.close(() => process.exit(1))
+      setTimeout(() => res.destroy(), 600)
+    }).listen(0)`,
+  })
+  t.match(await site.ctl('reload'), /^1: reload failed: 2 new kids crashed/)
+  await run.logged(/^kid \d+ leaves: recycle/)
+  t.same(await traffic.next(), ['one'])
   await stop()
 })

@@ -73,8 +73,9 @@ export class Parent extends Rounds {
     this.tell({ type: 'reload', settings, check })
   }
 
-  /** A generation has failed. Call this when the old one is current again. */
+  /** A generation has failed. Call this when the old one is current again, if it will be. */
   rejectRelease(generation: number): void {
+    this.releases.noteFailure(this.state, generation)
     if (generation !== this.state.generations.current) {
       this.rejectDirectory(this.releases.of(generation).directory)
     }

@@ -15,7 +15,7 @@ import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
 export interface ReleaseStatus {
   /** The release that new kids start from. */
   readonly current: string
-  /** The release of the generation before. Undefined until there was a reload. */
+  /** The last release before it that was not rejected. Undefined if there is none. */
   readonly previous: string | undefined
   /** The release that a reload would deploy, if the symlink no longer points to `current`. */
   readonly next: string | undefined
@@ -27,7 +27,7 @@ export interface ReleaseStatus {
 
 interface Generation {
   release: Release
-  /** The last release that had fully taken over when this generation began. */
+  /** The last release that had fully taken over, without failing, when this generation began. */
   readonly previous: Release | undefined
   /** The directory of the last reload that failed to replace this generation. */
   rejected?: string
@@ -39,6 +39,8 @@ interface Generation {
 
 export class Releases {
   readonly #generations = new Map<number, Generation>()
+  /** Releases that no rollback may restore. */
+  readonly #failed = new WeakSet<Release>()
   readonly #log: (message: string) => void
 
   constructor(options: Options, log: (message: string) => void) {
@@ -58,9 +60,10 @@ export class Releases {
   /** Stores the release of the generation that the next reload begins. */
   add({ generations }: State, release: Release): void {
     const { release: serving, previous } = this.#get(generations.current)
+    const isGood = generations.reload === undefined && !this.#failed.has(serving)
     this.#generations.set(generations.last + 1, {
       release,
-      previous: generations.reload === undefined ? serving : (previous ?? serving),
+      previous: isGood ? serving : (previous ?? serving),
       rolledBack: nextDirectory(release),
     })
   }
@@ -123,14 +126,28 @@ export class Releases {
     return true
   }
 
+  /** A generation has failed, so no rollback may return to its code. */
+  noteFailure({ generations }: State, generation: number): void {
+    const failed = this.of(generation)
+    const { previous } = this.#get(generations.current)
+    // A rollback that did not start may be tried again: its database may have been down.
+    if (failed === previous) return
+    this.#failed.add(failed)
+    if (previous?.directory === failed.directory) this.#failed.add(previous)
+  }
+
   /** The release before a generation. @throws UsageError if it cannot be restored */
   rollbackTarget(generation: number): Release {
     const { release, previous } = this.#get(generation)
     if (previous === undefined) {
       throw refusal('this parent has run no other release since it started')
     }
+    if (previous === release) throw refusal(`${release.directory} has been restored already`)
     if (previous.directory === release.directory) {
       throw refusal(`the previous generation ran from the same directory, ${release.directory}`)
+    }
+    if (this.#failed.has(previous)) {
+      throw refusal(`the previous release, ${previous.directory}, was rejected`)
     }
     checkRestorable(previous)
     return previous
@@ -139,9 +156,11 @@ export class Releases {
   status(state: State): ReleaseStatus {
     const { release, previous, rejected } = this.#get(state.generations.current)
     const next = nextDirectory(release)
+    const hasPrevious =
+      previous !== undefined && previous !== release && !this.#failed.has(previous)
     return {
       current: release.directory,
-      previous: previous?.directory,
+      previous: hasPrevious ? previous.directory : undefined,
       next,
       rejected: rejected === (next ?? release.directory),
       frozen: isFrozen(state),
