@@ -226,3 +226,20 @@ test('canary: kept connections are moved from the release that is ahead', async 
   }
   t.same([told(0, 20), told(10, 20), told(20, 20)], [[2], [], [3]])
 })
+
+const onDemand = { startKids: 0, leastKids: 0, minSpare: 0, maxKids: 2, idleTimeout: 1_000 }
+
+test('canary: an empty on-demand pool starts an old kid to compare with', async (t) => {
+  const stage = new Stage(onDemand)
+  stage.request(1)
+  stage.pass(5_000)
+  t.same(stage.serving, [])
+  stage.reload('500', minute)
+  stage.pass(10_000)
+  t.same(stage.serving, ['1/0', '2/2'], 'it stays although it is idle')
+  t.equal(stage.state.counters.spawns, 3)
+  stage.request(100)
+  t.same(stage.results, ['canaryFailed'])
+  stage.pass(5_000)
+  t.same(stage.serving, [], 'afterwards the pool shrinks again')
+})

@@ -82,6 +82,14 @@ export function needsCanaryKid(step: Step): boolean {
 }
 
 /**
+ * Whether even an on-demand pool must keep a kid. Without one, a long canary would get all
+ * requests, and its error rate could not be compared with anything.
+ */
+export function needsOldKid({ generations }: State): boolean {
+  return (generations.canary?.durationMs ?? 0) > 0
+}
+
+/**
  * Programs give work that must happen once to index 0 or to `cluster.isPrimary`. A long canary is
  * neither, unless the program forks: then its other kids need a primary of their own release.
  */

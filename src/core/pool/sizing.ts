@@ -1,6 +1,6 @@
 /** The end of every turn: sizes the pool, and decides whether to spawn for waiting connections, shed them or let them wait. */
 
-import { addCanaryKid, needsCanaryKid } from '../canary/canary.js'
+import { addCanaryKid, needsCanaryKid, needsOldKid } from '../canary/canary.js'
 import { endReload, letOneGo } from '../kids/generations.js'
 import { stays } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
@@ -223,6 +223,7 @@ function needNow(step: Step, unserved: number): ReturnType<typeof needOf> | 'pat
   const { settings, pool, generations } = step.state
   // Its program looks after the others, however many there are.
   if (generations.forking === generations.current && !census(step).hasPrimary) return 'kid'
+  if (needsOldKid(step.state) && census(step).kept.staying === 0) return 'kid'
   const demand = { unserved, first: pool.firstKids }
   const most = pool.memory && mostKids(settings, pool.memory)
   const need = needOf(settings, census(step).kept, demand, pool.rhythm, most)
@@ -236,7 +237,7 @@ function shrink(step: Step, kept: KeptKids): void {
     letOneGo(step)
     endReload(step)
   }
-  if (step.state.isNewestFirst) return
+  if (step.state.isNewestFirst || (needsOldKid(step.state) && kept.staying === 1)) return
   if (wantsFewer(settings, kept, pool.lull, step.now - kept.idleSince)) {
     const kid = coldest(step.state)
     // Do not retire a kid with detached connections merely because it is idle.
