@@ -54,14 +54,19 @@ function isSameProject(own: Project, other: Project): boolean {
   const somePaths = (test: (own: string, other: string) => boolean): boolean =>
     [own.path, own.realPath].some((path) => test(path, other.path) || test(path, other.realPath))
   if (somePaths((one, two) => one === two)) return true
+  // An equal name proves nothing by itself: many packages are called "backend" or "app".
+  const areNamed = own.packageName !== '' && other.packageName !== ''
+  const hasSameName = areNamed && own.packageName === other.packageName
+  const hasOtherName = areNamed && !hasSameName
   // A monorepo contains its apps, and an app its build output.
-  const mayContain = !(own.hasConfiguration && other.hasConfiguration)
+  const mayContain = hasSameName || !(own.hasConfiguration && other.hasConfiguration)
   if (mayContain && somePaths((outer, inner) => inner.startsWith(`${outer}/`))) return true
-  if (own.packageName !== '' && own.packageName === other.packageName) return true
-  const hasOtherName = own.packageName !== '' && other.packageName !== ''
+  const pattern = hasSameName ? releasePartOfNamesake : releasePart
   const areReleases = somePaths((one, two) => {
-    const [outer, inner] = [withoutRelease(one), withoutRelease(two)]
-    return outer === inner || (mayContain && inner.startsWith(`${outer}/`))
+    const [ownPath, otherPath] = [one.replace(pattern, '/*'), two.replace(pattern, '/*')]
+    if (ownPath === otherPath || (mayContain && otherPath.startsWith(`${ownPath}/`))) return true
+    // The command may be typed in the build output, which has a copy of the package.json.
+    return hasSameName && ownPath.startsWith(`${otherPath}/`)
   })
   // In the usual layout a new release may rename its package. Elsewhere two names are two apps.
   if (areReleases && (!hasOtherName || own.realPath.includes('/releases/'))) return true
@@ -69,22 +74,28 @@ function isSameProject(own: Project, other: Project): boolean {
 }
 
 /** What changes in a path from one release to the next. */
-const releasePart = new RegExp(
-  [
-    // Capistrano's layout: /srv/shop/releases/NAME, with the symlink /srv/shop/current.
-    '/releases/[^/]+|/current',
-    // /srv/shop/v2, /srv/shop/20240131, or a commit.
-    String.raw`/(v|r|rel|release)?[-_]?\d[\d._T-]*|/[\da-f]{7,40}`,
-    // /srv/shop-1.2.3, /srv/shop-20240131
-    String.raw`[-_](v\d+|v?\d+\.[\d.]+|\d{6}[\d_T-]*)`,
-  ]
-    .map((part) => `(?:${part})(?=/|$)`)
-    .join('|'),
-  'g',
-)
+const releaseNames = [
+  // Capistrano's layout: /srv/shop/releases/NAME, with the symlink /srv/shop/current.
+  '/releases/[^/]+|/current',
+  // /srv/shop/v2, /srv/shop/20240131, or a commit.
+  String.raw`/(v|r|rel|release)?[-_]?\d[\d._T-]*|/[\da-f]{7,40}`,
+  // /srv/shop-1.2.3, /srv/shop-20240131
+  String.raw`[-_](v\d+|v?\d+\.[\d.]+|\d{6}[\d_T-]*)`,
+]
 
-function withoutRelease(path: string): string {
-  return path.replace(releasePart, '/*')
+/** These may also name different apps, so they count only if the package names are equal. */
+const likelyReleaseNames = [
+  '[-_/](blue|green)',
+  String.raw`[-_/](build|deploy|release)[-_]?\d[\d._T-]*`,
+  // /srv/shop-9fceb02, /srv/shop/20240131-9fceb02
+  String.raw`([-_/]v?\d[\d._T-]*)?[-_][\da-f]{7,40}`,
+]
+
+const releasePart = endOfDirectoryName(releaseNames)
+const releasePartOfNamesake = endOfDirectoryName([...releaseNames, ...likelyReleaseNames])
+
+function endOfDirectoryName(patterns: readonly string[]): RegExp {
+  return new RegExp(`(?:${patterns.join('|')})(?=/|$)`, 'g')
 }
 
 /** With the symlink /srv/shop/live to /srv/shop/blue, /srv/shop/green is another release. */
