@@ -1,6 +1,7 @@
 /** Keeps the variables up to date that a configuration file puts into `process.env`, as with dotenv. */
 
 import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { readFlags, whyUnfit } from '../options/node-flags.js'
 import { pinVariables } from '../parent/kids/spawn/environment.js'
@@ -23,7 +24,7 @@ const printEnvironment = `
  * Calls `load`, which runs the configuration `file`, and notes which variables it sets.
  *
  * A second run could not renew them: dotenv and `process.loadEnvFile` overwrite no variable, and an
- * import such as `dotenv/config` runs only once in a process. So a file that has set variables first
+ * import such as `dotenv/config` runs only once in a process. So a file that may set variables first
  * runs in a new process, whose values replace the old ones. If it fails there, they stay.
  */
 export async function withFreshVariables<T>(
@@ -31,7 +32,9 @@ export async function withFreshVariables<T>(
   load: () => Promise<T>,
 ): Promise<T> {
   areStale = false
-  if (owner === file && originals.size > 0) await renewVariables(url, timeoutMs)
+  if (owner === file && (originals.size > 0 || (await hasImports(file)))) {
+    await renewVariables(url, timeoutMs)
+  }
   owner = file
   const before = { ...process.env }
   try {
@@ -53,12 +56,17 @@ export function originalEnvironment(): NodeJS.ProcessEnv {
   return env
 }
 
+/** An import that has set nothing so far may have found its `.env` empty or missing. */
+async function hasImports(file: string): Promise<boolean> {
+  return /\b(import|require|from)\b/.test(await readFile(file, 'utf8'))
+}
+
 async function renewVariables(url: string, timeoutMs: number): Promise<void> {
   const clean = originalEnvironment()
   // Tracers are for the kids.
   const NODE_OPTIONS = partOfParent(clean.NODE_OPTIONS ?? '') ?? clean.NODE_OPTIONS
   const fresh = await environmentAfterLoading(url, { ...clean, NODE_OPTIONS }, timeoutMs)
-  areStale = fresh === undefined
+  areStale = fresh === undefined && originals.size > 0
   if (fresh === undefined) return
   if (fresh.NODE_OPTIONS === NODE_OPTIONS) fresh.NODE_OPTIONS = clean.NODE_OPTIONS
   noteChanges(clean, fresh)

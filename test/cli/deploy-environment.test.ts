@@ -8,7 +8,7 @@ import { app, Site } from './releases.js'
 const loadEnv = `
   for (const line of require('node:fs').readFileSync('.env', 'utf8').split('\\n')) {
     const [name, value] = line.split('=')
-    process.env[name] ??= value
+    if (name) process.env[name] ??= value
   }`
 const options = `{ app: 'server.js', kids: Number(process.env.KIDS) }`
 const server = app('[process.env.SECRET, process.env.OLD, process.env.NEW, process.env.OWN]')
@@ -43,6 +43,21 @@ for (const [loader, configuration] of Object.entries(configurations)) {
     await run.stop(t)
   })
 }
+
+test('a reload delivers a .env that was empty at the start', async (t) => {
+  const site = new Site(t)
+  site.write('.', {
+    '.env': '',
+    'dotenv.cjs': loadEnv,
+    'server.js': server,
+    'preforkd.config.mjs': `import './dotenv.cjs'\nexport default { app: 'server.js', kids: 1 }`,
+  })
+  const run = await site.start([])
+  site.write('.', { '.env': 'NEW=new' })
+  t.match(await site.ctl('reload'), /^reloaded/)
+  t.equal(await run.ask(), ',,new,')
+  await run.stop(t)
+})
 
 test('the variables of a failed reload do not reach kids of the old generation', async (t) => {
   const { site, run } = await start(t, configurations['an import'])
