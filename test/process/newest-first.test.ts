@@ -316,10 +316,14 @@ withServer(
   { app: fixture('listening/spike.js'), kids: 1, logs, mayLog },
   async (t, served) => {
     const isOverloaded = () => served.server.status().newestFirst
-    const streams = Array.from({ length: 130 }, () => new Connection(served))
-    const open = (stream: Connection) =>
-      new Promise((begun) => void stream.ask({ path: '/events', begun, timeout: 120_000 }))
-    await Promise.all(streams.slice(0, 120).map(open))
+    const streams: Connection[] = []
+    const openStream = () =>
+      new Promise((resolve, reject) => {
+        const stream = new Connection(served)
+        streams.push(stream)
+        void stream.ask({ path: '/events', begun: resolve, timeout: 120_000 }).then(reject)
+      })
+    await Promise.all(Array.from({ length: 120 }, openStream))
     const patient: Promise<unknown>[] = []
     const impatient: Promise<boolean>[] = []
     let reloaded: Promise<unknown> | undefined
@@ -327,10 +331,10 @@ withServer(
     for (let sent = 0, left = 300; sent < 6_000 && left > 0; sent++) {
       await delay(10)
       if (isOverloaded()) left--
-      if (left === 250) reloaded ??= served.server.reload()
-      if (left < 290 && left % 30 === 0) {
+      if (left <= 250) reloaded ??= served.server.reload()
+      if (left < 290 && sent % 30 === 0) {
         patient.push(bodyOf(served, { path: '/calls-itself', timeout: 120_000 }))
-        patient.push(open(streams[120 + left / 30] as Connection).then(() => 'page'))
+        patient.push(openStream().then(() => 'page'))
       }
       if (sent % 5 === 0) patient.push(bodyOf(served, { path: '/', timeout: 120_000 }))
       else {

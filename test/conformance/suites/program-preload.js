@@ -117,6 +117,7 @@ const own = {
     settings: {
       ...{ logLevel: 'error', tcpKeepAlive: undefined, waitReady: 'off', maxKids: 1 },
       ...{ connectionTimeout: Number.POSITIVE_INFINITY, stopTimeout: 30_000 },
+      waitForWork: 'off',
     },
   },
 }

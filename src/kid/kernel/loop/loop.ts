@@ -7,6 +7,7 @@ import { formatStatus } from '../../../protocol/statuses.js'
 import { mayGiveMore } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 import { isDue, newBook, step, takeSlot } from '../book/book.js'
+import { newPace, type Pace, takeBudget } from '../book/overload/accept-pace.js'
 import type { Book, Event } from '../book/records.js'
 import type { Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
@@ -69,6 +70,10 @@ export class Loop {
   /** Work that has a slot and has not begun. */
   readonly #toBegin: { connection: Connection; work: Work }[] = []
   #isBeginning = false
+  /** Undefined until the first order of a kid whose accepts are paced. */
+  #pace: Pace | undefined
+  /** An order that waits until the kid may accept again. */
+  #postponed: { readonly order: OrderCommand; readonly timer: object } | undefined
   #wake: object | undefined
   /** Set while the title has not been brought up to date. */
   #title: object | undefined
@@ -103,7 +108,7 @@ export class Loop {
           this.reports.soon(action.when)
           break
         case 'accept':
-          this.#accept(action.order, action.count)
+          this.#acceptAtPace(action.order, action.count)
           break
         case 'begin':
           // Work may end while it begins, and other work then has its slot. That must not begin within it.
@@ -146,6 +151,7 @@ export class Loop {
       }
     })
     this.feed({ type: 'leave' })
+    this.#declinePostponed()
   }
 
   /** Whether connections wait at any listener. */
@@ -241,6 +247,7 @@ export class Loop {
         this.feed(command)
         return
       case 'lifo':
+        this.#declinePostponed()
         this.overload.onLifo()
         return
       case 'fifo':
@@ -256,6 +263,46 @@ export class Loop {
       default:
         this.#on[command.type]()
     }
+  }
+
+  /** An order that is postponed becomes late, so the parent orders other kids meanwhile. */
+  #acceptAtPace(order: OrderCommand, count: number): void {
+    if (count === 0 || !this.#isPaced(order)) {
+      this.#accept(order, count)
+      return
+    }
+    const { world } = this
+    const { requests } = this.overload.hangUps
+    const reading = { now: world.now(), idleMs: world.idleTime(), requests }
+    this.#pace ??= newPace(reading)
+    const allowed = takeBudget(this.#pace, reading, count)
+    if (allowed > 0) {
+      this.#accept(order, allowed)
+      return
+    }
+    const retry = () => {
+      this.#postponed = undefined
+      this.#acceptAtPace(order, count)
+    }
+    const timer = world.setTimeout(retry, Math.ceil(this.#pace.until - reading.now))
+    this.#postponed = { order, timer }
+  }
+
+  /** Slots limit other kids. If the user has set `acceptTimeout`, it may be too short for a pause. */
+  #isPaced({ type, listener: number }: OrderCommand): boolean {
+    const { listeners, settings, stretches } = this.#inheritance
+    if (!stretches || type === 'queue' || !this.overload.mayReorder) return false
+    const listener = listeners[number]
+    const isHttp = listener !== undefined && this.overload.httpAt(listener) !== undefined
+    return isHttp && !settings.given.includes('acceptTimeout')
+  }
+
+  #declinePostponed(): void {
+    const postponed = this.#postponed
+    if (postponed === undefined) return
+    this.#postponed = undefined
+    this.world.clearTimeout(postponed.timer)
+    this.#accept(postponed.order, 0)
   }
 
   #accept(order: OrderCommand, most: number): void {
@@ -283,6 +330,7 @@ export class Loop {
       if (error !== 'EAGAIN') code = error
       break
     }
+    if (this.#pace !== undefined && !isForQueue) this.#pace.budget += most - accepted.length
     if (isForQueue && accepted.length > 0) this.overload.expect(accepted.length)
     this.feed({ type: 'accepted', order, tried: most, count: accepted.length, code })
     for (const fd of accepted) {

@@ -84,7 +84,7 @@ export class Overload {
   readonly #listeners: Inheritance['listeners']
   /** A parent of an earlier release would kill the kid for the lines of this file. */
   readonly #parentUnderstands: boolean
-  readonly #mayReorder: boolean
+  readonly mayReorder: boolean
   readonly #skipRule: SkipRule
   #isToldLifo = false
 
@@ -116,13 +116,13 @@ export class Overload {
     this.#listeners = listeners
     const { queueOrder, overload, maxOrders } = settings
     this.#parentUnderstands = queueOrder !== undefined
-    this.#mayReorder = mayReorder({ queueOrder, overload, maxOrders })
+    this.mayReorder = mayReorder({ queueOrder, overload, maxOrders })
     this.#skipRule = skipRuleOf(settings)
     this.hangUps = new HangUps(this.#world, {
       hasQueue: () => this.hasQueue || loop.book.queue.length > 0 || loop.anyWaitingNow(),
       counted: (provesOverload) => {
         this.schedule()
-        if (!provesOverload || !this.#mayReorder) return
+        if (!provesOverload || !this.mayReorder) return
         this.#stoodAt = this.#world.now()
         // At once: a turn of the event loop may take seconds now, and would start many more requests.
         this.#reportLevel()

@@ -1,6 +1,7 @@
 /** The decisions of an overloaded kid: when there is an overload, which request is next, and how many run. */
 
 import t from 'tap'
+import { newPace, takeBudget } from '../../../../src/kid/kernel/book/overload/accept-pace.js'
 import {
   initialLimit,
   maxRunning,
@@ -50,6 +51,31 @@ t.test('overload evidence: needs a standing queue and a real share of hang-ups',
     ['the hang-ups are minutes apart', { gapMs: 60_000, hasQueue: true }, false],
   ] as const
   for (const [title, facts, expected] of table) t.equal(isProved(facts), expected, title)
+})
+
+t.test('accept pace: a kid that is far behind takes about as much as it can finish', async (t) => {
+  // 40 requests have taken 50 ms each, until the last accept.
+  const paceAfterAccept = () => {
+    const pace = newPace({ now: 0, idleMs: 0, requests: 0 })
+    takeBudget(pace, { now: 5_000, idleMs: 3_000, requests: 40 }, 1)
+    return pace
+  }
+  const table = [
+    ['its turns are short', { now: 5_099, idleMs: 3_000, requests: 42 }, 100],
+    ['it has been idle', { now: 6_000, idleMs: 3_300, requests: 54 }, 100],
+    ['it has been busy for a second', { now: 6_000, idleMs: 3_000, requests: 60 }, 22],
+    ['one request has blocked it', { now: 6_000, idleMs: 3_000, requests: 41 }, 16],
+  ] as const
+  for (const [title, reading, expected] of table) {
+    t.equal(takeBudget(paceAfterAccept(), reading, 100), expected, title)
+  }
+  const pace = paceAfterAccept()
+  const at = (now: number, idleMs: number) => takeBudget(pace, { now, idleMs, requests: 60 }, 20)
+  t.strictSame(
+    [at(6_000, 3_000), at(6_001, 3_000), at(6_099, 3_090), at(6_100, 3_091)],
+    [20, 2, 0, 20],
+    'the budget lasts 100 ms, and is lifted if the kid was idle meanwhile',
+  )
 })
 
 interface Request {

@@ -1,13 +1,13 @@
 /** Decides how many requests an overloaded kid runs at once, from its event loop utilization. */
 
 /*
- * The limit grows while the event loop is idle and shrinks while it is busy, 30 times more slowly.
- * So it settles at the smallest number that keeps the loop about 97 % busy: one or two requests
+ * The limit grows while the event loop is idle and shrinks while it is busy, 18 times more slowly.
+ * So it settles at the smallest number that keeps the loop about 95 % busy: a few requests
  * that compute, or hundreds that wait for a database. More would only make each of them slower.
  */
 
 /** The share of busy time that counts against the limit as idle time counts for it. */
-const busyWeight = 0.03
+const busyWeight = 0.055
 /** The limit doubles in no less than this much idle time. */
 const minDoublingMs = 50
 /**
@@ -57,6 +57,6 @@ export function nextLimit(limit: ConcurrencyLimit, sample: LoopSample): Concurre
   const creditMs = (isBinding ? idleMs : 0) - (elapsedMs - idleMs) * busyWeight
   // A request that waits first and computes later shows its cost late. So the limit doubles at
   // most once in the life of a request, as the window of TCP does in a round trip.
-  const doublingMs = creditMs > 0 ? Math.max(minDoublingMs, oldestMs) : minDoublingMs
+  const doublingMs = Math.max(minDoublingMs, oldestMs)
   return { value: Math.max(1, limit.value * 2 ** Math.min(1, creditMs / doublingMs)), promptMs }
 }
