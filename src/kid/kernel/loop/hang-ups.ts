@@ -6,6 +6,7 @@ import {
   isSaturated,
   isWindowOver,
   newEvidence,
+  noteAccept,
   noteHangUp,
   standingQueueMs,
   type Totals,
@@ -31,7 +32,8 @@ export interface Client {
 export interface HangUpEvents {
   /** Whether requests wait in the kid, or connections in a backlog. */
   hasQueue(): boolean
-  counted(provesOverload: boolean): void
+  counted(): void
+  provedOverload(): void
 }
 
 export class HangUps {
@@ -42,6 +44,7 @@ export class HangUps {
   readonly #on: HangUpEvents
   readonly #evidence: Evidence
   #checkedAt = Number.NEGATIVE_INFINITY
+  #acceptCheckedAt = Number.NEGATIVE_INFINITY
   #hungUpAt = Number.NEGATIVE_INFINITY
   #swept = { now: 0, idleMs: 0 }
 
@@ -53,10 +56,21 @@ export class HangUps {
 
   /** Whether to ask the kernel about the client of a request that has just come. */
   isCheckDue(now: number): boolean {
-    if (now - this.#checkedAt < checkIntervalMs && now - this.#hungUpAt > alertForMs) return false
+    if (!this.#isDue(this.#checkedAt, now)) return false
     this.#checkedAt = now
     this.#moveWindow(now)
     return true
+  }
+
+  /** The same for a connection that has just been accepted. */
+  isAcceptCheckDue(now: number): boolean {
+    if (!this.#isDue(this.#acceptCheckedAt, now)) return false
+    this.#acceptCheckedAt = now
+    return true
+  }
+
+  #isDue(checkedAt: number, now: number): boolean {
+    return now - checkedAt >= checkIntervalMs || now - this.#hungUpAt <= alertForMs
   }
 
   /**
@@ -88,7 +102,15 @@ export class HangUps {
     this.#moveWindow(now)
     this.#hungUpAt = now
     this.count++
-    this.#on.counted(noteHangUp(this.#evidence, this.#totalsAt(now), this.#on.hasQueue()))
+    this.#on.counted()
+    const totals = this.#totalsAt(now)
+    if (noteHangUp(this.#evidence, totals, this.#on.hasQueue())) this.#on.provedOverload()
+  }
+
+  /** The client of an accepted connection was checked. `hasGivenUp`: after it sent something. */
+  accepted(hasGivenUp: boolean): void {
+    const isDead = hasGivenUp && this.#on.hasQueue()
+    if (noteAccept(this.#evidence, this.#world.now(), isDead)) this.#on.provedOverload()
   }
 
   #moveWindow(now: number): void {

@@ -120,9 +120,9 @@ export class Overload {
     this.#skipRule = skipRuleOf(settings)
     this.hangUps = new HangUps(this.#world, {
       hasQueue: () => this.hasQueue || loop.book.queue.length > 0 || loop.anyWaitingNow(),
-      counted: (provesOverload) => {
-        this.schedule()
-        if (!provesOverload || !this.mayReorder) return
+      counted: () => this.schedule(),
+      provedOverload: () => {
+        if (!this.mayReorder) return
         this.#stoodAt = this.#world.now()
         // At once: a turn of the event loop may take seconds now, and would start many more requests.
         this.#reportLevel()
@@ -140,12 +140,16 @@ export class Overload {
    */
   skipsAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
     const kind = this.httpAt(listener)
-    if (kind === undefined || !(isGone || kind === 'tls')) return isGone
+    if (kind === undefined) return isGone
     const [world, hangUps] = [this.#world, this.hangUps]
-    const skips = isGone || (this.isOn && this.#skipRule !== 'none' && world.pollEnd(fd) !== 'open')
-    const isAbandoned = skips || (hangUps.isCheckDue(world.now()) && world.clientIsGone(fd, true))
+    const skipsTls = kind === 'tls' && this.isOn && this.#skipRule !== 'none'
+    const skips = isGone || (skipsTls && world.pollEnd(fd) !== 'open')
+    if (!skips && !hangUps.isAcceptCheckDue(world.now())) return false
     // A health check connects and leaves without a word.
-    if (isAbandoned && world.hasUnreadBytes(fd)) hangUps.add()
+    const hasGivenUp = (skips || world.clientIsGone(fd, true)) && world.hasUnreadBytes(fd)
+    hangUps.accepted(hasGivenUp)
+    // Any other is counted when its request is read.
+    if (hasGivenUp && (skips || kind === 'tls')) hangUps.add()
     return skips
   }
 

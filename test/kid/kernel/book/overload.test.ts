@@ -11,6 +11,7 @@ import {
   beginWindow,
   isWindowOver,
   newEvidence,
+  noteAccept,
   noteHangUp,
 } from '../../../../src/kid/kernel/book/overload/evidence.js'
 import {
@@ -51,6 +52,16 @@ t.test('overload evidence: needs a standing queue and a real share of hang-ups',
     ['the hang-ups are minutes apart', { gapMs: 60_000, hasQueue: true }, false],
   ] as const
   for (const [title, facts, expected] of table) t.equal(isProved(facts), expected, title)
+})
+
+t.test('overload evidence: five dead connections in a row from a standing backlog', async (t) => {
+  const play = (pattern: string, gapMs: number) => {
+    const evidence = newEvidence({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+    return [...pattern].some((letter, at) => noteAccept(evidence, at * gapMs, letter === 'x'))
+  }
+  t.equal(play('..xxxxx', 500), true)
+  t.equal(play('xxxx.xxxx.', 500), false, 'a live client ends the row')
+  t.equal(play('xxxxxxxxxx', 1), false, 'one burst is no standing queue')
 })
 
 t.test('accept pace: a kid that is far behind takes about as much as it can finish', async (t) => {
@@ -190,7 +201,7 @@ function limitAfter(totalMs: number, sample: object, value = initialLimit.value)
 }
 
 t.test('concurrency limit: follows the utilization of the event loop', async (t) => {
-  t.equal(limitAfter(20_000, {}, 100), 1, 'a saturated loop runs one request at a time')
+  t.equal(limitAfter(20_000, {}, 100), 2, 'a saturated loop runs two requests at a time')
   t.ok(limitAfter(400, { idleMs: 20 }) > 400, 'an idle one soon runs hundreds')
   t.equal(limitAfter(400, { idleMs: 20, isBinding: false }), 2, 'but only if requests wait')
   t.equal(limitAfter(980, { idleMs: 20, oldestMs: 1_000 }), 4, 'and slowly if they take long')
@@ -198,7 +209,7 @@ t.test('concurrency limit: follows the utilization of the event loop', async (t)
   t.ok(limitAfter(600, { delayMs: 0 }) > 100, 'a loop that only polls is not saturated')
 })
 
-t.test('concurrency limit: is at least 1, and at most doubles in one sample', async (t) => {
+t.test('concurrency limit: is at least 2, and at most doubles in one sample', async (t) => {
   const ms = fc.double({ min: 0, max: 60_000, noNaN: true })
   const sample = fc.record({
     elapsedMs: ms,
@@ -212,7 +223,7 @@ t.test('concurrency limit: is at least 1, and at most doubles in one sample', as
     return samples.every((each) => {
       const before = limit.value
       limit = nextLimit(limit, each)
-      return limit.value >= 1 && limit.value <= 2 * before
+      return limit.value >= 2 && limit.value <= 2 * before
     })
   })
   t.doesNotThrow(() => fc.assert(holds))

@@ -8,6 +8,8 @@
 
 /** The share of busy time that counts against the limit as idle time counts for it. */
 const busyWeight = 0.055
+/** One request can compute while another waits. */
+const minLimit = 2
 /** The limit doubles in no less than this much idle time. */
 const minDoublingMs = 50
 /**
@@ -43,7 +45,7 @@ export interface LoopSample {
   readonly oldestMs: number
 }
 
-export const initialLimit: ConcurrencyLimit = { value: 2, promptMs: 0 }
+export const initialLimit: ConcurrencyLimit = { value: minLimit, promptMs: 0 }
 
 export function maxRunning({ value }: ConcurrencyLimit): number {
   return Math.ceil(value)
@@ -51,12 +53,14 @@ export function maxRunning({ value }: ConcurrencyLimit): number {
 
 export function nextLimit(limit: ConcurrencyLimit, sample: LoopSample): ConcurrencyLimit {
   const { elapsedMs, delayMs, isBinding, oldestMs } = sample
-  if (delayMs >= congestedDelayMs) return { value: Math.max(1, limit.value / 2), promptMs: 0 }
+  if (delayMs >= congestedDelayMs)
+    return { value: Math.max(minLimit, limit.value / 2), promptMs: 0 }
   const promptMs = delayMs <= promptDelayMs ? limit.promptMs + elapsedMs : 0
   const idleMs = promptMs >= promptForMs ? elapsedMs : Math.min(elapsedMs, sample.idleMs)
   const creditMs = (isBinding ? idleMs : 0) - (elapsedMs - idleMs) * busyWeight
   // A request that waits first and computes later shows its cost late. So the limit doubles at
   // most once in the life of a request, as the window of TCP does in a round trip.
   const doublingMs = Math.max(minDoublingMs, oldestMs)
-  return { value: Math.max(1, limit.value * 2 ** Math.min(1, creditMs / doublingMs)), promptMs }
+  const value = limit.value * 2 ** Math.min(1, creditMs / doublingMs)
+  return { value: Math.max(minLimit, value), promptMs }
 }

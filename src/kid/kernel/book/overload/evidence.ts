@@ -29,10 +29,13 @@ export interface Evidence {
   current: Totals
   /** Since when every hang-up has found a queue; undefined if the last one found none. */
   queueSince: number | undefined
+  /** How many accepted connections in a row were dead while more waited, and since when. */
+  deadInARow: number
+  deadSince: number
 }
 
 export function newEvidence(totals: Totals): Evidence {
-  return { previous: totals, current: totals, queueSince: undefined }
+  return { previous: totals, current: totals, queueSince: undefined, deadInARow: 0, deadSince: 0 }
 }
 
 /** Whether to call `beginWindow`. */
@@ -46,6 +49,17 @@ export function beginWindow(evidence: Evidence, totals: Totals): void {
   if (totals.hangUps === evidence.current.hangUps) evidence.queueSince = undefined
   evidence.previous = evidence.current
   evidence.current = totals
+}
+
+/**
+ * A connection was accepted. `isDead`: its client has given up, and more wait behind it. Returns
+ * whether the kid is overloaded. A proxy's kept-alive connections pass the backlog by, and may take
+ * nearly all of a kid's time. Then few of its requests hang up, but all who wait in the backlog do.
+ */
+export function noteAccept(evidence: Evidence, now: number, isDead: boolean): boolean {
+  evidence.deadInARow = isDead ? evidence.deadInARow + 1 : 0
+  if (evidence.deadInARow === 1) evidence.deadSince = now
+  return evidence.deadInARow >= minHangUps && now - evidence.deadSince >= standingQueueMs
 }
 
 type Clocks = Pick<Totals, 'now' | 'idleMs'>
