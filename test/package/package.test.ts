@@ -46,7 +46,7 @@ t.test('nothing runs when it is installed', async (t) => {
 
 t.test('it has what its users need, and nothing else', async (t) => {
   const known =
-    /^(dist\/(.+\.(js|d\.ts)|(parent|kid|tools)\.cjs|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|(dev\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/features\/admin\/page\.html|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
+    /^(dist\/(.+\.(js|d\.ts)|(parent|kid|tools)\.cjs|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|overload\.svg|(dev\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/features\/admin\/page\.html|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
   t.same([...files].filter((file) => !known.test(file)).join('\n'), '')
 })
 
