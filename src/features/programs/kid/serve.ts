@@ -25,7 +25,7 @@ import { encrypts, httpKindOf, speaksHttp } from '../../http/server/kinds.js'
 import { AppConnection } from './app-connection.js'
 import { ProgramCluster, type Role } from './cluster.js'
 import { listenFor, programOf } from './exported.js'
-import { exitWhenIdle } from './job.js'
+import { exitWhenIdle, watchConnects } from './job.js'
 import { noticeMcp } from './mcp.js'
 import type { Claims } from './places.js'
 import { type Listening, Servers } from './servers.js'
@@ -70,6 +70,8 @@ export class App {
   /** Settles when all servers so far have their keys for TLS. */
   #sharing: Promise<unknown> = Promise.resolve()
   #more: NodeJS.Timeout | undefined
+  /** Only for a program without clients. */
+  readonly #connects: (() => boolean) | undefined
 
   /** Takes over the servers of this process. */
   constructor(own: OwnKid, claims: Claims, role: Role) {
@@ -78,6 +80,7 @@ export class App {
     this.#role = role
     // Parents of earlier releases do not send the option.
     if (this.#settings.waitForWork !== 'off') this.#work = new UnfinishedWork(own, this.#ports)
+    this.#connects = this.#hasClients ? undefined : watchConnects()
     // Any number of connections may wait until the program listens again.
     this.#news.setMaxListeners(0)
     this.#servers = new Servers(claims, {
@@ -109,7 +112,7 @@ export class App {
     if (!this.#hasClients) {
       await programOf(process.argv[1] ?? '', this.#own.load)
       // Under node, the processes that it has forked would keep a primary alive.
-      startJob = exitWhenIdle(this.#own, () => this.#hasForked)
+      startJob = exitWhenIdle(this.#own, this.#connects?.() === true, () => this.#hasForked)
     } else if (this.#byPlace.size === 0) this.#serveExport().catch(complain)
     if (!this.#claims.areComplete && !this.#hasForked) {
       if (this.#byPlace.size > 0) this.#awaitMore()
