@@ -82,7 +82,8 @@ const apps: Record<string, [text: string, flags: string[], ask: (run: Run) => Pr
       kidOf(request).label(request.url)
       if (request.url === '/') response.end('hello')
       else if (request.url === '/echo') request.pipe(response)
-      else response.write('never ends')
+      // An app that does not listen for close keeps the only slot for 30 s after its client has gone.
+      else response.on('close', () => {}).write('never ends')
     }))`,
     ['--protocol', 'http', '--messages', 'on'],
     async (run) => {
