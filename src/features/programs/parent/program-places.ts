@@ -1,10 +1,7 @@
 /** Opens listeners when programs call `listen()`, for all kids at once. One for each server whose programs listen themselves. */
 
 import type { Kid } from '../../../core/kids/kid-record.js'
-import {
-  minPortWaitMs,
-  portWaitMs,
-} from '../../../core/listeners/program-places.js'
+import { minPortWaitMs, portWaitMs } from '../../../core/listeners/program-places.js'
 import type { KidNumber, ListenerNumber } from '../../../core/numbers.js'
 import { hasClosedAll, listenerOf, type State } from '../../../core/scoreboard.js'
 import type { ListenError } from '../../../errors.js'
