@@ -51,7 +51,9 @@ t.test('the defaults are those of the manual', async (t) => {
     const text = unset.includes(name) ? '' : defaultText(name)
     return [name, text === '' ? undefined : rowOf(name).kind.read(text, name)]
   })
-  t.strictSame(options, withoutLacking({ ...Object.fromEntries(wanted), ...inWords }))
+  // The server has these also if their features are left out.
+  const always = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' }
+  t.strictSame(options, withoutLacking({ ...always, ...Object.fromEntries(wanted), ...inWords }))
 })
 
 t.test('given values are taken over', async (t) => {
