@@ -82,6 +82,15 @@ my %deeds = (
     close  => sub { close($_[0] eq 'status' ? $status : $_[0] eq 'listener' ? $listener : $commands) },
     # Leaves a process behind that holds all its pipes.
     heir   => sub { fork or exec 'sleep', '60' },
+    # Waits until this many kids have reached their barrier, for 30 s at most.
+    barrier => sub {
+        mkdir "$directory/waiting-$ENV{PREFORKD_KID}" or die "no barrier: $!\n";
+        for (1 .. 600) {
+            my @waiting = glob "$directory/waiting-*";
+            return if @waiting >= $_[0];
+            pause(0.05);
+        }
+    },
     sleep  => sub { pause($_[0] / 1_000) },
     stop   => sub { kill 'STOP', $$ },
     die    => sub { kill 'KILL', $$ },

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
+import { until } from '../../harness/processes.js'
 import { hex, played } from '../kids.js'
 import { foreignKids, sameKids } from '../reasons.js'
 import type { BuiltRow, Row } from '../row.js'
@@ -20,6 +21,8 @@ interface Lie {
   readonly unanswered?: 1
   /** Its client is not served by anybody. */
   readonly costs?: true
+  /** The kid is caught without an order. An early client would race with its last line. */
+  readonly needsNoOrder?: true
 }
 
 /** It is alone until it has an order. */
@@ -79,12 +82,14 @@ const lies: readonly Lie[] = [
     number: 18,
     fault: 'a kid closes the pipe of its answers, and lives',
     script: 'say idle 1; close status; linger',
+    needsNoOrder: true,
     kill: /^closed its pipe: nobody can talk with it, and it lives on$/,
   },
   {
     number: 23,
     fault: 'a kid says idle twice',
     script: 'say idle 1; say idle 1; linger',
+    needsNoOrder: true,
     kill: /^protocol: said idle twice$/,
   },
   {
@@ -111,7 +116,8 @@ const lies: readonly Lie[] = [
   {
     number: 24,
     fault: 'a kid says done too often',
-    script: 'say idle 1; order; take; answer 0 1; serve; say done SEQ 1; say done SEQ 1; linger',
+    // Both lines in one write: between two writes, the kid could get its next order.
+    script: `say idle 1; order; take; answer 0 1; serve; write ${hex('done 1 1\n'.repeat(2))}; linger`,
     kill: /^protocol: said done of order 1, of which it holds nothing$/,
   },
   {
@@ -126,6 +132,7 @@ const lies: readonly Lie[] = [
     number: 28,
     fault: 'a flood of lines that are not lawful',
     script: `say idle 1; write ${hex('idle 1\n'.repeat(500))} 200; linger`,
+    needsNoOrder: true,
     kill: /^protocol: said idle twice$/,
   },
   {
@@ -183,13 +190,14 @@ const lies: readonly Lie[] = [
     number: 34,
     fault: 'a kid says that it leaves, and stays',
     script: 'say idle 1; say leaving for good; linger',
+    needsNoOrder: true,
     options: { ...alone, stopTimeout: 400 },
     kill: /^stop timeout: was to leave and had not after \d+ ms$/,
   },
 ]
 
 function rowOf({ number, fault, script, options = alone, ...expected }: Lie): BuiltRow {
-  const { kill, log, lost = 0, unanswered = 0, costs = false } = expected
+  const { kill, log, lost = 0, unanswered = 0, costs = false, needsNoOrder = false } = expected
   return {
     number,
     group: number < 22 ? 'A' : 'B',
@@ -201,6 +209,7 @@ function rowOf({ number, fault, script, options = alone, ...expected }: Lie): Bu
     async run(bed) {
       const server = await bed.serve({ ...played(bed, [script]), ...options })
       const isGone = () => server.events('gone').some(({ kid }) => kid === 1)
+      if (needsNoOrder) await until(isGone, 'the kid to be killed')
       const ends = [await server.client().ended]
       // Some are found out by what they are asked later.
       while (!isGone()) {

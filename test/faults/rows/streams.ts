@@ -16,6 +16,7 @@ import { between, line, noise, oneOf, type Random } from '../words.js'
 
 const streams = 1_000
 const frames = 10_000
+const hostileKids = 40
 const telling = Buffer.from(' \n\r\t\0-09')
 
 /** Kid 1 is the hostile one, in each state that a kid can be in; kid 2 behaves, and holds a connection. */
@@ -139,7 +140,9 @@ function deed(random: Random): string {
 function scriptOf(random: Random): string {
   const up = random() < 0.95 ? [`say idle ${between(random, 1, 4)}`] : []
   const deeds = Array.from({ length: between(random, 1, 5) }, () => deed(random))
-  return [...up, ...deeds, oneOf(random, ['exit', 'exit', 'exit', 'die', 'linger'])].join('; ')
+  const end = oneOf(random, ['exit', 'exit', 'exit', 'die', 'linger'])
+  // Without the barrier, the first deaths start the restart backoff, and the last kids never run.
+  return [...up, `barrier ${hostileKids}`, ...deeds, end].join('; ')
 }
 
 const inProcess = 'it needs no server'
@@ -186,7 +189,7 @@ export const randomStreams: readonly Row[] = [
 ]
 
 async function playAtRandom(bed: Bed): Promise<void> {
-  const hostile = Array.from({ length: 40 }, () => scriptOf(bed.random))
+  const hostile = Array.from({ length: hostileKids }, () => scriptOf(bed.random))
   const server = await bed.serve({
     ...played(bed, [undefined, undefined, ...hostile]),
     kids: hostile.length + 2,
@@ -197,6 +200,7 @@ async function playAtRandom(bed: Bed): Promise<void> {
     stopTimeout: 1_000,
     readyTimeout: 5_000,
   })
+  await server.statusIs(({ counters }) => counters.spawns >= hostileKids + 2, 'all kids to start')
   const gone = () => new Set(server.events('gone').map(({ kid }) => kid))
   const goOn = async () => {
     await Promise.all([1, 2, 3, 4].map(() => server.client().ended))
