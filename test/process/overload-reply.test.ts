@@ -98,7 +98,8 @@ withServer(
     t.match(await ask(served, 'GET', undefined, agent), { status: 200 })
     await served.until(() => served.server.status().kids[0]?.parked === 1)
     served.client({ send: 'GET /wait HTTP/1.1\r\nHost: a\r\n\r\n' })
-    await served.until(() => served.server.status().kids[0]?.held === 1)
+    // Not `held`: a connection whose request has not been read yet may lose its slot to the upload.
+    await served.until(() => served.server.status().kids[0]?.label === 'GET /wait')
     t.strictSame(await ask(served, 'POST', upload, agent), busy)
     agent.destroy()
   },
