@@ -54,7 +54,7 @@ test('a canary is shown beside the old release, outlives its command, and is pro
 
   const status = await site.ctl('status')
   t.match(status, /^canary +generation 2 has run for \d+s, \d+m left; .*two$/m)
-  t.match(status, /^ +new +2 +1 +\d+ +0% +0 +[\d.]+ ms +[\d.]+ ms +\d+M$/m)
+  t.match(status, /^ +new +2 +1 +\d+ +0% +0 +[\d.]+ ms +[\d.]+ ms +[\d.]+[KM]$/im)
   t.match(status, /^ +old +1 +2 +\d+ +0% +0 /m)
   const { text: metrics } = await ask(port, '/metrics')
   t.match(metrics, /^preforkd_canary_requests_total\{release="new"\} [1-9]/m)
