@@ -1,9 +1,9 @@
 /**
  * `npm run without -- NAME...`: deletes features in a copy of the project, as whoever leaves them out would, and builds and tests the
- * rest. `all` stands for every feature at once, `each` for one after another, `one` for the one whose turn it is by the commit.
+ * rest. `all` stands for every feature at once, `each` for one after another.
  */
 
-import { execFileSync, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path/posix'
 import { inCopy, run } from './copy.mjs'
@@ -134,14 +134,8 @@ function without(names) {
 const features = readdirSync('src/features', { withFileTypes: true })
   .filter((each) => each.isDirectory())
   .map(({ name }) => name)
-/** Each commit has another number, so all features have their turn. */
-function turn() {
-  const commit = execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' })
-  return Number.parseInt(commit.slice(0, 8), 16) % features.length
-}
 
 const [asked, ...more] = process.argv.slice(2)
 if (asked === 'each') for (const name of features) without([name])
 else if (asked === 'all') without(features)
-else if (asked === 'one') without([features[turn()]])
 else without([asked, ...more])
