@@ -73,7 +73,7 @@ t.test('publint and attw find nothing', async (t) => {
 const assumed = `import type { PreforkerOptions } from 'preforkd'
 import type { Produce } from 'preforkd/scgi'
 declare global {
-  const app: any, fastify: any, plugin: any, produce: Produce, shakeHands: any, sayGoodbye: any
+  const app: any, fastify: any, plugin: any, produce: Produce, completeHandshake: any, sendCloseFrame: any
   const kid: import('preforkd').Kid, socket: import('node:net').Socket
   function isBanned(address: string | undefined): boolean
   function readSettings(): Promise<PreforkerOptions>
