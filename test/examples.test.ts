@@ -81,7 +81,7 @@ t.test('an example opens with a command that exists', async (t) => {
       if (!file.endsWith('.js')) continue
       const text = readFileSync(join(root, 'examples', name, file), 'utf8')
       const opening = text.split(/\n(?!\/\/)/, 1)[0] ?? ''
-      t.match(opening, /npx preforkd |node examples|handler\.js (says|shows)/, `${name}/${file}`)
+      t.match(opening, /npx preforkd |node examples|[Ss]ee handler\.js/, `${name}/${file}`)
       for (const [path] of opening.matchAll(/examples\/\S+\.js/g)) {
         t.ok(existsSync(join(root, path)), `${name}: ${path} is there`)
       }
@@ -357,7 +357,8 @@ t.test(
     const [name] = settings('preforkd.socket', 'FileDescriptorName')
     const [start = ''] = settings('preforkd.service', 'ExecStart')
     const flags = unitFlags(start)
-    flags[flags.indexOf('--handler') + 1] = join(root, 'examples/echo/handler.js')
+    const app = { 'server.mjs': codeOn('README.md', 'server.mjs') }
+    flags[flags.indexOf('/srv/preforkd/server.js')] = join(t.testdir(app), 'server.mjs')
     const control = join(shortDirectory(t), 'control')
     flags[flags.indexOf('--control') + 1] = control
     const handed = ['-l', `127.0.0.1:${port}`, `--fdname=${name}`]
@@ -365,13 +366,10 @@ t.test(
       ...{ node: 'systemd-socket-activate', program: '-l' },
     })
     await until(() => /Listening on 127/.test(server.stderr), 'systemd to listen')
-    const client = new Client(port)
-    t.match(await client.answered, /^kid \d+ \(pid \d+\) echoes\n$/)
+    t.match(await bodyOf(port, '/'), /^hello from pid \d+\n$/)
     t.equal(Number(/\d+$/.exec((await server.ready()).addresses[0] ?? '')), port)
     await printed(t, ['ctl', '--control', control, 'status'])
-    const stopped = server.stop(t)
-    await client.end()
-    await stopped
+    await server.stop(t)
   },
 )
 
@@ -409,5 +407,5 @@ t.test('the handler on its page greets, and has its last word', async (t) => {
   const server = await serve(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
   t.equal(await server.ask({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
   await end(t, server)
-  t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"that was all"')
+  t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"shutting down"')
 })

@@ -1,6 +1,6 @@
-# The image of an app and preforkd. It runs as the user node, and writes to no file.
+# An image with your app and preforkd. It runs as the user `node` and writes no files.
 
-# With git and a compiler, which the installation of preforkd needs.
+# The full image has git and a compiler, which are needed to install preforkd.
 FROM node:24 AS packages
 WORKDIR /srv
 COPY package.json package-lock.json ./
@@ -10,10 +10,10 @@ FROM node:24-slim
 WORKDIR /srv
 ENV NODE_ENV=production
 COPY --from=packages /srv/node_modules node_modules
-# Name the files of your app: `.` would bring the node_modules of your own machine.
-COPY app.mjs package.json ./
-# A number, so that Kubernetes sees that it is not root.
+# List your app's files here. Copying `.` would include your local node_modules.
+COPY server.js package.json ./
+# A numeric ID lets Kubernetes verify that the user is not root.
 USER 1000
-# Not by npm or a shell: they keep TERM for themselves.
+# Start preforkd directly, because npm or a shell would not forward SIGTERM.
 ENTRYPOINT ["node", "node_modules/preforkd/dist/cli/main.js"]
-CMD ["--protocol", "http", "--handler", "./app.mjs", "--listen", ":8000"]
+CMD ["--listen", ":8000", "server.js"]

@@ -1,4 +1,4 @@
-# The pods, and the service in front of them.
+# The Deployment and its Service.
 
 apiVersion: apps/v1
 kind: Deployment
@@ -10,13 +10,13 @@ spec:
   selector:
     matchLabels: { app: web }
   strategy:
-    # A new pod is ready before an old one stops.
+    # Stop an old pod only after its replacement is ready.
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   template:
     metadata:
       labels: { app: web }
     spec:
-      # More than preStop and --stop-timeout together.
+      # Must be longer than --stop-delay plus --stop-timeout.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -25,28 +25,23 @@ spec:
         - name: web
           image: registry.example/web:1
           args:
-            - --protocol=http
-            - --handler=./app.mjs
             - --listen=:8000
             - --status=:8001
             - --control=off
-            # Fixed, because the number of cores that Node.js sees may be that of the node.
+            # A fixed pool, because Node.js may see all the CPU cores of the node.
             - --kids=2
-            - --slots=8
-            # Longer than an ingress keeps an idle connection, which is 60 s for nginx.
-            - --keep-alive-timeout=65s
-            - --drain-grace=5s
+            # Keep serving after SIGTERM until every proxy has stopped routing to this pod.
+            - --stop-delay=5s
             - --stop-timeout=30s
+            - server.js
           ports:
             - { name: http, containerPort: 8000 }
             - { name: status, containerPort: 8001 }
-          # The parent answers, so it needs no kid. There is no liveness probe: the parent replaces kids that hang.
+          # The parent answers this probe, so it does not need a free kid. There is no liveness
+          # probe, because the parent replaces blocked kids itself.
           readinessProbe:
             httpGet: { path: /readyz, port: status }
             periodSeconds: 5
-          lifecycle:
-            # Until everybody has heard that this pod gets no more clients.
-            preStop: { exec: { command: [sleep, "5"] } }
           resources:
             requests: { cpu: "1", memory: 512Mi }
             limits: { memory: 512Mi }

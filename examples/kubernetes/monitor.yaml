@@ -1,4 +1,4 @@
-# Has the Prometheus operator read /metrics of each pod.
+# Tells the Prometheus operator to scrape /metrics on each pod.
 
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

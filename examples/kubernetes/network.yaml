@@ -1,4 +1,5 @@
-# Who may connect: the ingress to the app, and Prometheus to the status. The probes of the node are always allowed.
+# Allows the ingress to reach the app, and Prometheus to reach the status port. The kubelet's
+# probes are always allowed.
 
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

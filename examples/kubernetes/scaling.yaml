@@ -1,4 +1,4 @@
-# How many pods there are: more when slots fill up, and never too few while nodes are drained.
+# Adds pods when requests pile up, and keeps enough pods running while nodes are drained.
 
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
@@ -9,7 +9,7 @@ spec:
   minReplicas: 3
   maxReplicas: 12
   metrics:
-    # From /metrics by way of Prometheus and its adapter. A pod has 2 kids with 8 slots each.
+    # In-flight requests per pod, from /metrics via the Prometheus adapter.
     - type: Pods
       pods:
         metric: { name: preforkd_slots_used }

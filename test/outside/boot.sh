@@ -30,7 +30,7 @@ touch "$root/usr/local/bin/node"
 mount --bind "$node" "$root/usr/local/bin/node"
 printf '#!/bin/sh\nexec node /opt/preforkd/dist/cli/main.js "$@"\n' >"$root/usr/local/bin/preforkd"
 chmod 755 "$root/usr/local/bin/preforkd"
-cp "$project/test/outside/handler.mjs" "$root/srv/preforkd/"
+cp "$project/test/outside/service.cjs" "$root/srv/preforkd/server.js"
 cp "$project"/examples/systemd/preforkd.* "$root/etc/systemd/system/"
 
 mkdir "$root/old"

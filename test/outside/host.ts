@@ -16,7 +16,7 @@ const podArgs: string[] = manifestOf('Deployment').spec.template.spec.containers
 const words: Readonly<Record<ServerName, readonly string[]>> = {
   preforkd: [command, '--config', example, '--handler', app, '--control', 'off'],
   cluster: ['test/outside/cluster.mjs', '2'],
-  pod: [command, ...podArgs.map((arg) => arg.replace('./app.mjs', app))],
+  pod: [command, ...podArgs.map((arg) => arg.replace('server.js', 'test/outside/server.mjs'))],
 }
 
 export class Host {

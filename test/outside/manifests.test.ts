@@ -14,13 +14,13 @@ import { type Manifest, manifestOf, manifests } from './manifests.js'
 void test('the values of the manifests fit together', async (t) => {
   const { template, selector } = manifestOf('Deployment').spec
   const { terminationGracePeriodSeconds: grace, containers } = template.spec
-  const [{ args, ports, lifecycle }] = containers
+  const [{ args, ports }] = containers
   const flags = parseFlags(args)
   if (flags.action !== 'serve') throw new Error('the deployment does not serve')
   const options = parseOptions(Object.fromEntries(flags.texts))
-  const [command, preStop] = lifecycle.preStop.exec.command
-  t.equal(command, 'sleep')
-  t.ok(grace * 1000 > Number(preStop) * 1000 + options.stopTimeout, 'a stop has its time')
+  t.equal(args.at(-1), 'server.js')
+  t.ok(options.stopDelay > 0, 'the pod keeps serving after SIGTERM')
+  t.ok(grace * 1000 > options.stopDelay + options.stopTimeout, 'a stop has its time')
   t.match(options, { listen: [{ port: ports[0].containerPort }] })
   t.match(options, { status: { port: ports[1].containerPort } })
   const [{ pods }] = manifestOf('HorizontalPodAutoscaler').spec.metrics

@@ -1,7 +1,7 @@
 /** A pod that is replaced while clients send requests, by the manifest and the delays of Kubernetes. */
 
+import { setTimeout as delay } from 'node:timers/promises'
 import { ask } from '../clients/http.js'
-import { pass } from '../harness/processes.js'
 import { Clients } from './clients.js'
 import { Host } from './host.js'
 import { manifestOf } from './manifests.js'
@@ -10,9 +10,9 @@ import { type Outcome, type Scenario, under } from './scenario.js'
 
 const { terminationGracePeriodSeconds: grace, containers } =
   manifestOf('Deployment').spec.template.spec
-const [{ readinessProbe, lifecycle }] = containers
-/** How long, in milliseconds, others go on sending clients to a pod that is deleted. */
-const heardAfter = 4_000
+const [{ readinessProbe }] = containers
+/** How long proxies keep routing to a deleted pod. Well below `--stop-delay`, for a busy machine. */
+const deregistrationDelayMs = 1_000
 
 /** The status that the probe of a pod gets; 0 if nobody answers. */
 async function probe({ name }: Host): Promise<number> {
@@ -28,20 +28,18 @@ async function start(pod: Host): Promise<void> {
 async function replace(old: Host, young: Host, clients: Clients): Promise<Outcome> {
   await start(young)
   clients.places = [old.place, young.place]
-  const heard = pass(heardAfter).then(() => {
+  // This request outlasts the stop delay, so the pod has to drain it.
+  clients.ask('/slower', old.place)
+  const begun = performance.now()
+  const ended = old.server.endBy('SIGTERM')
+  // In real time, like the stop delay: the harness's clock slows down on a busy machine.
+  const deregistered = delay(deregistrationDelayMs).then(() => {
     clients.places = [young.place]
   })
-  // It is under way when TERM comes.
-  clients.ask('/slower', old.place)
-  const [command, seconds] = lifecycle.preStop.exec.command
-  if (command !== 'sleep') throw new Error(`preStop is ${command}`)
-  const begun = performance.now()
-  await pass(seconds * 1_000)
-  await heard
-  const ended = old.server.endBy('SIGTERM')
   let status = await probe(old)
   while (status === 200) status = await probe(old)
   if (status !== 503) throw new Error(`the probe of a pod that drains got ${status}`)
+  await deregistered
   const code = await ended
   const took = (performance.now() - begun) / 1_000
   await clients.get(50, 'answers of the new pod')

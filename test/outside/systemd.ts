@@ -74,10 +74,10 @@ function notifyReload(): string {
   return `Type=notify-reload\nExecReload=\n${check}`
 }
 
-/** Reloads while the handler cannot be loaded: the old kids must go on. */
+/** Reloads while the app cannot be loaded: the old kids must go on. */
 async function reloadFault(machine: Machine, clients: Clients): Promise<Outcome> {
   const old = machine.pids()
-  machine.write('/srv/preforkd/handler.mjs', 'a fault')
+  machine.write('/srv/preforkd/server.js', 'a fault')
   const failed = await machine.do('systemctl', 'reload', service).then(
     () => false,
     () => true,
@@ -128,7 +128,7 @@ const stories: readonly Story[] = [
   },
   {
     name: 'fault',
-    title: 'reload with a faulty handler',
+    title: 'reload with a broken app',
     tell: reloadFault,
   },
   {
@@ -186,14 +186,14 @@ const stories: readonly Story[] = [
   },
   {
     name: 'outage',
-    title: 'no start for 12 s: a faulty handler',
+    title: 'no start for 12 s: a broken app',
     async tell(machine, clients) {
-      const path = '/srv/preforkd/handler.mjs'
+      const path = '/srv/preforkd/server.js'
       machine.write(path, 'a fault')
       await machine.try('systemctl', 'restart', service)
       // More failed starts than systemd allows by default.
       await pass(12_000)
-      machine.write(path, readFileSync('test/outside/handler.mjs', 'utf8'))
+      machine.write(path, readFileSync('test/outside/service.cjs', 'utf8'))
       await clients.get(100, 'answers')
       return { seen: `${await machine.property('NRestarts')} restarts` }
     },
