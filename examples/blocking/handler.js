@@ -1,17 +1,17 @@
-// A server of a line protocol whose handler blocks. Start it:
+// A line-based server with a blocking handler. Start it with:
 //
 //   npx preforkd --blocking on --handler examples/blocking/handler.js
 //
-// then in another terminal: nc 127.0.0.1 8000, and type help.
+// Then run `nc 127.0.0.1 8000` in another terminal, and type `help`.
 
 import { execFileSync } from 'node:child_process'
 
 const commands = {
   help: () => `commands: ${Object.keys(commands).join(', ')}, or nothing to leave`,
   echo: (words) => words,
-  /** Waits for another program: with events this would stop every other client of the process. */
+  /** Waits for a child process. In an event-driven server, this would stall every other client. */
   uptime: () => execFileSync('uptime', { encoding: 'utf8' }).trim(),
-  /** Needs the CPU. The other kids serve on. */
+  /** CPU-bound. The other kids keep serving. */
   primes: (words) => `${countPrimes(Math.min(Number(words) || 0, 10_000_000))} primes`,
 }
 

@@ -1,7 +1,7 @@
-// Part of the chat; handler.js says how to start it. The frames of WebSocket (RFC 6455), as far as a chat needs them, which
-// is short texts, ping and close.
+// Just enough WebSocket framing (RFC 6455) for a chat: short text messages, ping and close.
+// See handler.js for how to start the server.
 
-/** Bytes of one message; who sends more is told to go (1009). */
+/** The maximum message size in bytes. A larger message closes the connection with code 1009. */
 const longest = 4096
 
 const opcodes = { text: 1, close: 8, ping: 9, pong: 10 }
@@ -14,7 +14,7 @@ function encode(opcode, data) {
   return Buffer.concat([Buffer.from(head), data])
 }
 
-/** What a server sends. */
+/** Encodes the frames that the server sends. */
 export const frame = {
   text: (text) => encode(opcodes.text, Buffer.from(text)),
   pong: (data) => encode(opcodes.pong, data),
@@ -25,14 +25,14 @@ export const frame = {
     ),
 }
 
-/** Cuts what a client sends into frames, and calls `text`, `ping` and, once, `end` of its ears. */
+/** Parses a client's bytes into frames, and calls the `text`, `ping` and (once) `end` callbacks. */
 export class Frames {
-  #ears
+  #callbacks
   #held = Buffer.alloc(0)
   #over = false
 
-  constructor(ears) {
-    this.#ears = ears
+  constructor(callbacks) {
+    this.#callbacks = callbacks
   }
 
   take(bytes) {
@@ -49,7 +49,7 @@ export class Frames {
     const at = short === 126 ? 4 : 2
     if (held.length < at) return false
     const length = short === 126 ? held.readUInt16BE(2) : short
-    // Clients mask all they send; and a message in several frames is more than a chat needs.
+    // Clients must mask every frame. Fragmented messages are not supported.
     if ((first & 0x80) === 0 || (second & 0x80) === 0) return this.#end(1002, 'bad frame')
     if (short === 127 || length > longest) return this.#end(1009, 'too long')
     if (held.length < at + 4 + length) return false
@@ -58,8 +58,8 @@ export class Frames {
     for (let i = 0; i < length; i++) data[i] ^= mask[i % 4]
     this.#held = held.subarray(at + 4 + length)
     const opcode = first & 0x0f
-    if (opcode === opcodes.text) this.#ears.text(String(data))
-    else if (opcode === opcodes.ping) this.#ears.ping(data)
+    if (opcode === opcodes.text) this.#callbacks.text(String(data))
+    else if (opcode === opcodes.ping) this.#callbacks.ping(data)
     else if (opcode === opcodes.close) return this.#end(1000, 'bye')
     else if (opcode !== opcodes.pong) return this.#end(1003, 'texts only')
     return true
@@ -67,7 +67,7 @@ export class Frames {
 
   #end(code, reason) {
     this.#over = true
-    this.#ears.end(code, reason)
+    this.#callbacks.end(code, reason)
     return false
   }
 }

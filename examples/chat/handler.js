@@ -1,10 +1,11 @@
-// A chat over WebSocket: long connections that take no slot. Start it:
+// A WebSocket chat whose long-lived connections occupy no slots. Start it with:
 //
 //   npx preforkd --handler examples/chat/handler.js --protocol http --kids 1
 //
-// and open http://127.0.0.1:8000/ in two windows of a browser. One kid with one slot serves them all, because each
-// connection detaches itself once it is a WebSocket. It is one kid because the room is in its memory; with several
-// there would be as many rooms. On SIGTERM everybody is told, and the kid leaves when the last has gone.
+// Then open http://127.0.0.1:8000/ in two browser windows. One kid with one slot serves everyone,
+// because each connection is detached as soon as it becomes a WebSocket. The chat room lives in the
+// kid's memory, so several kids would mean several separate rooms. On SIGTERM, all clients are
+// notified, and the kid exits when the last one has disconnected.
 
 import { createHash } from 'node:crypto'
 import { Frames, frame } from './frames.js'
@@ -19,7 +20,7 @@ socket.onclose = ({ reason }) => show('the server says goodbye: ' + reason)
 say.onchange = () => { socket.send(say.value); say.value = '' }
 </script>`
 
-/** Whoever is in the room takes this much at most of what is not sent yet, in bytes; who reads no faster is dropped. */
+/** The maximum unsent output per client, in bytes. A slower client is dropped. */
 const patience = 65_536
 
 const room = new Set()

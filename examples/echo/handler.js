@@ -1,9 +1,9 @@
-// An echo server. Start it:
+// An echo server. Start it with:
 //
 //   npx preforkd --handler examples/echo/handler.js
 //
-// then in another terminal: nc 127.0.0.1 8000
-// What you type comes back, and the first line tells which kid it was.
+// Then run `nc 127.0.0.1 8000` in another terminal. The first line shows which kid accepted the
+// connection, and everything you type is sent back.
 
 /** @type {import('preforkd').Handler} */
 export default function handle(socket, kid) {

@@ -1,5 +1,6 @@
-// A program with preforkd inside it. Start it: node examples/embed/main.js
-// It serves the echo handler on a free port, is its own client three times, tells what happens, and stops by itself.
+// Uses preforkd as a library. Run it with: node examples/embed/main.js
+// It serves the echo handler on a free port, connects to it three times, prints the events and
+// then stops.
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -19,7 +20,8 @@ server.on('order', ({ kid, count }) => console.log(`kid ${kid} is told to accept
 server.on('done', ({ kid, count }) => console.log(`kid ${kid} has finished ${count}`))
 server.on('gone', ({ kid, code }) => console.log(`kid ${kid} ended with code ${code}`))
 
-// Once in every turn of the parent's loop in which anything happened: the place to look at the whole. Keep it short.
+// Emitted after every iteration of the parent's event loop in which something happened, so keep
+// this listener fast.
 server.on('round', () => {
   if (server.status().counters.done >= connections) server.stop()
 })
@@ -33,7 +35,7 @@ for (let i = 0; i < connections; i++) {
   client.end()
 }
 
-// Not one connection is under way when this settles, and every kid is gone.
+// Resolves when all connections have ended and every kid has exited.
 await server.closed
 const { accepted, done, lost } = server.status().counters
 console.log(`${accepted} accepted, ${done} done, ${lost} lost`)

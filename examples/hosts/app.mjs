@@ -1,4 +1,4 @@
-// What each host serves. It says which host that is.
+// The app on each host. It responds with the host's name.
 
 import { hostname } from 'node:os'
 

@@ -1,4 +1,4 @@
-// One of several hosts behind HAProxy. Start it: preforkd --config preforkd.config.mjs
+// One of several hosts behind HAProxy. Start it with: preforkd --config preforkd.config.mjs
 
 export default {
   handler: './app.mjs',
@@ -6,17 +6,17 @@ export default {
   listen: ':8000',
   kids: 2,
   slots: 8,
-  // A kid that hangs for so long is replaced.
+  // Replace a kid that is blocked for this long.
   hangTimeout: '5s',
-  // What HAProxy asks. Let a firewall keep others away from both.
+  // For HAProxy's health and agent checks. Firewall both ports from everyone else.
   status: ':9000',
   agent: ':9001',
-  // HAProxy hears within half a second that a host stops. Until then the host goes on.
+  // Keep serving until HAProxy notices the shutdown, which takes up to half a second.
   stopDelay: '2s',
-  // HAProxy names the clients.
+  // HAProxy sends each client's address in a PROXY header.
   proxyProtocol: 'required',
   trustedProxies: '192.0.2.1',
-  // HAProxy closes an idle connection before these times are over, so no request meets its end.
+  // Longer than HAProxy keeps an idle connection, so that no request races with a close.
   keepAliveTimeout: '15s',
   drainGrace: '5s',
 }

@@ -1,12 +1,12 @@
-// An HTTP app with a fast page and one that blocks its kid. In bash:
+// An HTTP app with one fast page and one that blocks its kid. Start it with:
 //
 //   npx preforkd --protocol http --handler examples/http/handler.js --kids 4
 //
-// and from another terminal:
+// Then, in another terminal (bash):
 //
 //   for i in 1 2 3; do curl -s http://127.0.0.1:8000/slow & done; curl http://127.0.0.1:8000/fast; wait
 //
-// Three kids are blocked, and /fast is answered at once by the fourth.
+// Three kids are blocked, and the fourth responds to /fast immediately.
 
 import { kidOf } from 'preforkd/http'
 
@@ -19,7 +19,7 @@ export default function app(request, response) {
   kid.label(`${request.method} ${request.url}`)
   response.setHeader('Content-Type', 'text/plain')
   if (request.url === '/slow') {
-    // Stands for what blocks: a synchronous computation, a template, a query without callbacks.
+    // Simulates blocking work, such as a computation, template rendering or a synchronous query.
     Atomics.wait(nobody, 0, 0, took)
     response.end(`kid ${kid.number} has slept for ${took} ms\n`)
   } else if (request.url === '/fast') {

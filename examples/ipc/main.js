@@ -1,6 +1,6 @@
 // node examples/ipc/main.js
 //
-// Asks a program in Python some questions, over two pipes, and prints:
+// Sends questions to a Python program over two pipes, and prints:
 //
 //   the program is up, pid ...
 //   1 + 2 + 3 = 6

@@ -1,8 +1,8 @@
-# The other side of main.js: answers questions over a channel of preforkd/ipc. docs/messages.md describes the frames.
+# The peer of main.js. It answers questions over a preforkd/ipc channel; see docs/messages.md.
 
 import json, os, struct
 
-HEADER = struct.Struct('>IIBBBB')  # length of type and data, number, kind, form, length of type, 0
+HEADER = struct.Struct('>IIBBBB')  # length, question ID, kind, encoding, type length, version
 MESSAGE, QUESTION, ANSWER, REFUSAL, RELAY = range(5)
 NONE, JSON, BYTES = range(3)
 
@@ -17,10 +17,10 @@ def send(kind, type, data=None, number=0):
     header = HEADER.pack(len(type) + len(data), number, kind, form, len(type), 0)
     frame = memoryview(header + type.encode('ascii') + data)
     while frame:
-        frame = frame[outgoing.write(frame):]  # a pipe may take less than everything
+        frame = frame[outgoing.write(frame):]  # a write to a pipe can be partial
 
 def receive():
-    """Returns kind, type, data and number of the next message; None at the end."""
+    """Returns the kind, type, data and ID of the next frame, or None at end of file."""
     header = incoming.read(HEADER.size)
     if len(header) < HEADER.size:
         return None

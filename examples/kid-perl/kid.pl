@@ -1,7 +1,7 @@
 # preforkd --kid 'perl examples/kid-perl/kid.pl'
 #
-# A kid in Perl: it tells the time, one client at once. preforkd has opened the listeners, and says over a pipe when a
-# connection waits at one of them; this accepts it, answers over another pipe, and then serves it.
+# A time server with one slot. preforkd opens the listeners and sends an order over a pipe when a
+# connection is waiting. The kid accepts it, answers over a second pipe, and then serves it.
 
 use strict;
 use warnings;
@@ -19,16 +19,16 @@ for my $n (0 .. $ENV{LISTEN_FDS} - 1) {
     open $listeners[$n], '+<&=', 3 + $n or die "no listener $n: $!\n";
 }
 
-# None of this is for programs that this one may start.
+# Child processes must not inherit any of this.
 fcntl $_, F_SETFD, FD_CLOEXEC for $commands, $status, @listeners;
 
-# A terminal sends the first three to everybody; they are meant for the parent.
+# The first three are terminal signals, which are meant for the parent.
 $SIG{$_} = 'IGNORE' for qw(INT HUP WINCH PIPE);
 my $terminated;
 $SIG{TERM} = sub { $terminated = 1 };
 
 sub tell_parent {
-    syswrite $status, "$_[0]\n";    # all of it at once, and past any buffer
+    syswrite $status, "$_[0]\n";    # one unbuffered write per line
 }
 
 sub take {
@@ -36,12 +36,12 @@ sub take {
     my @clients;
     while (@clients < $count) {
         if (accept my $client, $listener) {
-            $client->blocking(1);    # the listener is not, and on some systems that is inherited
+            $client->blocking(1);    # on some systems it inherits the listener's non-blocking mode
             push @clients, $client;
             next;
         }
-        last if $!{EAGAIN} || $!{EWOULDBLOCK};                        # nobody waits any more
-        next if $!{EINTR} || $!{ECONNABORTED} || $!{EPROTO};          # that one has gone
+        last if $!{EAGAIN} || $!{EWOULDBLOCK};                        # the backlog is empty
+        next if $!{EINTR} || $!{ECONNABORTED} || $!{EPROTO};          # the client disconnected
         return ((grep { $!{$_} } keys %!)[0] // 'EUNKNOWN', @clients);
     }
     return (undef, @clients);
@@ -49,12 +49,12 @@ sub take {
 
 sub obey {
     my ($word, $seq, $listener, $count) = split / /, $_[0];
-    return unless $word eq 'accept';                                  # a later parent may say more than we know
+    return unless $word eq 'accept';                                  # ignore unknown commands
     my ($failure, @clients) = take($listeners[$listener], $count);
     my $n = @clients;
     tell_parent($failure ? "failed $seq $n $failure" : "accepted $seq $n");
     for my $client (@clients) {
-        syswrite $client, localtime() . "\n";                         # where that fails, the client has gone
+        syswrite $client, localtime() . "\n";                         # fails if the client left
         close $client;
         tell_parent("done $seq 1");
     }
@@ -68,10 +68,10 @@ LINES: while (1) {
         last;
     }
     vec(my $bits = '', fileno $commands, 1) = 1;
-    # Perl runs its handlers between two steps; one that comes just before this wait is noticed after a second.
+    # Perl defers signal handlers, so a signal just before this wait is noticed a second later.
     next unless select($bits, undef, undef, 1) > 0;
-    last unless sysread $commands, $text, 4096, length $text;         # the parent is gone
-    while ($text =~ s/^(.*)\n//) {                                    # one read may bring half a line, or three
+    last unless sysread $commands, $text, 4096, length $text;         # the parent has exited
+    while ($text =~ s/^(.*)\n//) {                                    # handle only complete lines
         last LINES if $1 eq 'leave';
         obey($1);
     }

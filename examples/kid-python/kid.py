@@ -1,7 +1,7 @@
 # preforkd --kid 'python3 examples/kid-python/kid.py'
 #
-# A kid in Python: an echo server with one slot. preforkd has opened the listeners, and says over a pipe when a
-# connection waits at one of them; this accepts it, answers over another pipe, and then serves it.
+# An echo server with one slot. preforkd opens the listeners and sends an order over a pipe when a
+# connection is waiting. The kid accepts it, answers over a second pipe, and then serves it.
 
 import errno, os, select, signal, socket, sys
 
@@ -12,22 +12,22 @@ commands = int(os.environ['PREFORKD_COMMAND_FD'])
 status = int(os.environ['PREFORKD_STATUS_FD'])
 listeners = [socket.socket(fileno=3 + n) for n in range(int(os.environ['LISTEN_FDS']))]
 
-# None of this is for programs that this one may start.
+# Child processes must not inherit any of this.
 for fd in [commands, status, *(listener.fileno() for listener in listeners)]:
     os.set_inheritable(fd, False)
 
-# A terminal sends these to everybody; they are meant for the parent. SIGPIPE is ignored by Python itself.
+# These terminal signals are meant for the parent. Python already ignores SIGPIPE.
 for name in (signal.SIGINT, signal.SIGHUP, signal.SIGWINCH):
     signal.signal(name, signal.SIG_IGN)
 
-# SIGTERM is noticed between two commands: it makes this pipe readable.
+# SIGTERM makes this pipe readable, so that it is handled between two commands.
 terminated, wakeup = os.pipe()
 os.set_blocking(wakeup, False)
 signal.set_wakeup_fd(wakeup)
 signal.signal(signal.SIGTERM, lambda *_: None)
 
 def say(line):
-    os.write(status, (line + '\n').encode('ascii'))  # all of it at once, and past any buffer
+    os.write(status, (line + '\n').encode('ascii'))  # one unbuffered write per line
 
 def accept(listener, count):
     clients = []
@@ -35,12 +35,12 @@ def accept(listener, count):
         try:
             client, _ = listener.accept()
         except BlockingIOError:
-            break  # nobody waits any more
+            break  # the backlog is empty
         except ConnectionError:
-            continue  # that one has gone
+            continue  # that client has disconnected
         except OSError as error:
             return clients, errno.errorcode.get(error.errno, 'EUNKNOWN')
-        client.setblocking(True)  # the listener is not, and on some systems that is inherited
+        client.setblocking(True)  # on some systems it inherits the listener's non-blocking mode
         clients.append(client)
     return clients, None
 
@@ -51,7 +51,7 @@ def serve(client):
 
 def obey(word, *numbers):
     if word != 'accept':
-        return  # a later parent may say more than we know
+        return  # ignore unknown commands from newer parents
     seq, listener, count = map(int, numbers)
     clients, failure = accept(listeners[listener], count)
     say(f'failed {seq} {len(clients)} {failure}' if failure else f'accepted {seq} {len(clients)}')
@@ -59,7 +59,7 @@ def obey(word, *numbers):
         try:
             serve(client)
         except OSError:
-            pass  # a client that has gone costs us nothing
+            pass  # the client has disconnected
         say(f'done {seq} 1')
 
 say('idle 1')
@@ -71,7 +71,7 @@ while 'leave' not in lines:
         break
     text = os.read(commands, 4096).decode('ascii')
     if text == '':
-        break  # the parent is gone
-    *lines, half = (half + text).split('\n')  # one read may bring half a line, or three
+        break  # the parent has exited
+    *lines, half = (half + text).split('\n')  # a read can return partial or multiple lines
     for line in lines:
         obey(*line.split(' '))

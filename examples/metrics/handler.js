@@ -1,6 +1,6 @@
 // npx preforkd --messages on --kids 4 --status 127.0.0.1:9000 --protocol http --handler examples/metrics/handler.js
 //
-// Counts its requests with prom-client. The page has the sums of all kids.
+// Counts requests with prom-client. /metrics shows the totals across all kids.
 //
 //   $ for i in 1 2 3; do curl http://127.0.0.1:8000/; done
 //   $ curl -s http://127.0.0.1:9000/metrics | grep shop

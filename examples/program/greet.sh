@@ -1,13 +1,13 @@
 #!/bin/sh
-# A program for each connection, a shell script. Start it:
+# A shell script that runs once per connection. Start it with:
 #
 #   npx preforkd --program 'sh examples/program/greet.sh' --slots 8
 #
-# and from another terminal, in bash:
+# Then, in another terminal (bash):
 #
 #   exec 3<> /dev/tcp/127.0.0.1/8000; echo Ada >&3; cat <&3
 #
-# What it reads is what the client sends, what it writes is what the client gets; standard error goes to the log.
+# stdin and stdout are connected to the client, and stderr goes to the log.
 
 echo "Who is it that calls from $TCPREMOTEIP?"
 read -r name || exit 1

@@ -1,4 +1,4 @@
-# Alerts for servers of the job preforkd.
+# Alerts for the servers in the `preforkd` job.
 
 groups:
   - name: preforkd
@@ -9,8 +9,8 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Is the parent there? preforkd list"
+          summary: "{{ $labels.instance }} is not responding"
+          description: "Check whether the parent is running: preforkd list"
 
       - alert: PreforkdOverloaded
         expr: preforkd_overloaded == 1
@@ -18,29 +18,29 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "Connections wait at {{ $labels.instance }}, because every slot is taken"
-          description: "What do the kids do? preforkd ctl kids"
+          summary: "Connections are queuing at {{ $labels.instance }} because every slot is taken"
+          description: "See what the kids are doing: preforkd ctl kids"
 
       - alert: PreforkdLosesConnections
         expr: increase(preforkd_connections_lost_total[5m]) > 0
         labels:
           severity: page
         annotations:
-          summary: "Kids of {{ $labels.instance }} have died with connections"
-          description: "Which, and of what? preforkd ctl events lost kill gone"
+          summary: "Kids on {{ $labels.instance }} died with open connections"
+          description: "See which kids died and why: preforkd ctl events lost kill gone"
 
       - alert: PreforkdKillsKids
         expr: sum by (instance, reason) (increase(preforkd_kills_total[10m])) > 3
         labels:
           severity: ticket
         annotations:
-          summary: "{{ $labels.instance }} kills kids again and again: {{ $labels.reason }}"
-          description: "The log names the connection of each: preforkd ctl events kill"
+          summary: "{{ $labels.instance }} is repeatedly killing kids: {{ $labels.reason }}"
+          description: "See which connection each kid was serving: preforkd ctl events kill"
 
       - alert: PreforkdReloadFailed
         expr: increase(preforkd_reloads_total{result="failed"}[15m]) > 0
         labels:
           severity: ticket
         annotations:
-          summary: "{{ $labels.instance }} goes on with the old code, because a reload has failed"
-          description: "Why? preforkd ctl status"
+          summary: "{{ $labels.instance }} is still running the old code because a reload failed"
+          description: "See the reason: preforkd ctl status"

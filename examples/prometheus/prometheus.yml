@@ -1,4 +1,4 @@
-# Asks a preforkd server that was started with --status 8001.
+# Scrapes a preforkd server that was started with --status 8001.
 
 global:
   scrape_interval: 15s

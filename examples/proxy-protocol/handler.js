@@ -1,14 +1,14 @@
-// Says who calls, though HAProxy is in between. Start it:
+// Prints the client's real address from behind HAProxy. Start both with:
 //
 //   npx preforkd --handler examples/proxy-protocol/handler.js --proxy-protocol required
 //   haproxy -db -f examples/proxy-protocol/haproxy.cfg
 //
-// and from other terminals, in bash, by way of HAProxy and past it:
+// Then, in other terminals (bash), connect once through HAProxy and once directly:
 //
 //   cat < /dev/tcp/127.0.0.1/8080
 //   cat < /dev/tcp/127.0.0.1/8000
 //
-// The second client is closed after 5 s without a word: it sends no header.
+// The direct connection sends no PROXY header, so it is closed after 5 s without a response.
 
 /** @type {import('preforkd').Handler} */
 export default function handle(socket) {

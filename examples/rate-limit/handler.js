@@ -1,6 +1,6 @@
 // npx preforkd --messages on --kids 4 --handler examples/rate-limit/handler.js
 //
-// Each client may connect five times in ten seconds, whichever kids it reaches.
+// Each client may connect five times in ten seconds, regardless of which kids serve it.
 //
 //   $ for i in 1 2 3 4 5 6; do nc 127.0.0.1 8000 < /dev/null; done
 

@@ -1,10 +1,10 @@
-// An SCGI application, and nginx in front of it. Start it:
+// An SCGI application behind nginx. Start both with:
 //
 //   npx preforkd --protocol scgi --handler examples/scgi/handler.js \
 //     --listen unix:/tmp/preforkd-scgi.sock
 //   nginx -p /tmp -c "$PWD/examples/scgi/nginx.conf"
 //
-// and from another terminal:
+// Then, in another terminal:
 //
 //   curl http://127.0.0.1:8080/env
 //   curl --data-binary @package.json http://127.0.0.1:8080/upper
@@ -15,7 +15,7 @@ import { listParameters, produceCgiLike } from 'preforkd/scgi'
 
 const notFound = produceCgiLike((env) => ({ status: 404, body: `no ${env.DOCUMENT_URI}\n` }))
 
-/** Sends the body back in capitals, as it comes. */
+/** Streams the request body back in uppercase. */
 async function upper(body, out) {
   out.write('Status: 200 OK\r\nContent-Type: text/plain\r\n\r\n')
   const capitals = new Transform({

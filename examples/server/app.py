@@ -1,10 +1,11 @@
-# A server that accepts by itself, supervised by preforkd; needs gunicorn (apt install gunicorn). Start it:
+# A WSGI app for gunicorn (apt install gunicorn), supervised by preforkd. Start it with:
 #
 #   npx preforkd --listen web=127.0.0.1:8000 --server \
 #     'gunicorn --bind fd://$(preforkd.sockets.web) --chdir examples/server app:app'
 #
-# and ask it: curl http://127.0.0.1:8000/. Send the pid of the ready line SIGHUP: a new gunicorn starts on the same
-# socket, and the old one finishes what it has and leaves. Kill gunicorn, and another takes its place.
+# Then run `curl http://127.0.0.1:8000/`. Send SIGHUP to the pid in the `ready` log line: a new
+# gunicorn starts on the same socket, and the old one finishes its requests and exits. If you kill
+# gunicorn, preforkd replaces it.
 
 import os
 

@@ -1,14 +1,15 @@
-// A handler that takes its time. In bash, start one kid:
+// A slow handler. Start it with a single kid:
 //
 //   npx preforkd --handler examples/slow/handler.js --kids 1 \
 //     --shed-after 1s --overload-reply 'busy, come back later\n'
 //
-// and connect three clients from another terminal:
+// Then connect three clients from another terminal (bash):
 //
 //   for i in 1 2 3; do cat < /dev/tcp/127.0.0.1/8000 & done; wait
 //
-// The first is answered after 3 s, the other two are told after about 1 s that the server is busy. The log says when
-// the overload begins and ends. Without --shed-after the two wait in the kernel's queue and are served one by one.
+// The first client gets its response after 3 s. The other two get the "busy" reply after about 1 s,
+// and the log shows when the overload begins and ends. Without --shed-after, they wait in the
+// kernel's backlog and are served one after the other.
 
 import { setTimeout as delay } from 'node:timers/promises'
 

@@ -1,19 +1,19 @@
-// Connects the Socket.IO servers of all kids, as handler.js shows. So `io.emit`, rooms and `fetchSockets`
-// reach the clients of every kid.
+// Connects the Socket.IO servers of all kids, so that `io.emit`, rooms and `fetchSockets` reach
+// every kid's clients. See handler.js for how to use it.
 
 import { deserialize, serialize } from 'node:v8'
 import { ClusterAdapterWithHeartbeat } from 'socket.io-adapter'
 
 const type = 'socket.io'
 
-/** The option `adapter` of a Socket.IO server in a kid. */
+/** Creates the value for the `adapter` option of a kid's Socket.IO server. */
 export function amongKids(kid) {
   const adapters = new Map()
   kid.on(type, (bytes) => {
     const message = deserialize(bytes)
     adapters.get(message.nsp)?.onMessage(message)
   })
-  // Bytes, because packets may contain some, and JSON cannot express them.
+  // Sent as bytes, because packets can contain binary data that JSON cannot represent.
   const publish = async (message) => void kid.broadcast(type, serialize(message))
   return class extends ClusterAdapterWithHeartbeat {
     constructor(namespace) {

@@ -1,7 +1,7 @@
 // npx preforkd --messages on --kids 4 --pick fair --protocol http --handler examples/socket.io/handler.js
 //
-// A chat over Socket.IO. Open http://127.0.0.1:8000/ in two windows of a browser: the clients are in different kids, and hear
-// each other.
+// A Socket.IO chat. Open http://127.0.0.1:8000/ in two browser windows. The clients are served by
+// different kids, but still receive each other's messages.
 
 import { createServer } from 'node:http'
 import { Server } from 'socket.io'
@@ -25,17 +25,17 @@ export default server
 let io
 
 export function setup(kid) {
-  // Without WebSockets, each request of a client could reach another kid, which does not know it.
+  // With long polling, each request could reach a different kid that does not know the session.
   io = new Server(server, { transports: ['websocket'], adapter: amongKids(kid) })
   io.on('connection', (socket) => {
     socket.on('say', (text) => io.emit('said', `kid ${kid.number}: ${text}`))
     socket.on('count', async (answer) => answer((await io.fetchSockets()).length))
   })
   server.on('upgrade', (_, socket) => {
-    // Takes no slot. If the kid has to leave, the client connects again, to another one.
+    // Free the slot. If this kid drains, the client reconnects to another one.
     kid.detach(socket, { status: () => 'chats', terminate: () => socket.end() })
   })
 }
 
-/** The other kids need not wait until they miss this one. */
+/** Notifies the other kids, so that they do not wait for this one to time out. */
 export const teardown = () => io.of('/').adapter.close()
