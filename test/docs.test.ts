@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { variableName } from '../src/cli/flag-names.js'
-import { commandFlags } from '../src/cli/flags.js'
+import { commandFlags, parseFlags } from '../src/cli/flags.js'
 import type { Effect, Event } from '../src/core/events.js'
 import { nextStages } from '../src/core/kids/stages.js'
 import { step } from '../src/core/round.js'
@@ -294,6 +294,38 @@ t.test('pages are ASCII in 80 columns, and their links lead somewhere', async (t
   }
 })
 
+t.test('docs/commands.md lists every ctl command', async (t) => {
+  const help = parseFlags(['ctl', '--help'])
+  const listed = help.action === 'print' ? (help.text.split('\nCommands:\n')[1] ?? '') : ''
+  const names = listed.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []
+  t.ok(names.length > 20, `${names.length} commands`)
+  const page = textOf('docs/commands.md')
+  for (const name of names) t.match(page, new RegExp(`^\\| \`(preforkd|ctl) ${name}\\b`, 'm'))
+})
+
+t.test('common search terms are in the README index and on the page it links to', async (t) => {
+  const pageOfTerm = {
+    'graceful shutdown': 'operating',
+    'zero downtime': 'deploys',
+    rollback: 'deploys',
+    'load shedding': 'overload',
+    backpressure: 'overload',
+    'event loop lag': 'steering',
+    'environment variable': 'configuration',
+    'log rotation': 'troubleshooting',
+    'reverse proxy': 'proxies',
+    'file descriptor': 'pool',
+    'process manager': 'migrating',
+  }
+  const index = textOf('README.md').split('\n## Documentation\n')[1]?.split('\n- ') ?? []
+  for (const [term, name] of Object.entries(pageOfTerm)) {
+    const page = `docs/${name}.md`
+    const words = term.replaceAll(' ', '[\\s-]+')
+    t.match(index.find((entry) => entry.includes(page)) ?? '', new RegExp(words, 'i'), term)
+    t.match(textOf(page), new RegExp(`^#+ .*${words}`, 'im'), `${page} has a heading: ${term}`)
+  }
+})
+
 t.test('the page on operating has every signal and exit code', async (t) => {
   const page = textOf('docs/operating.md')
   for (const code of Object.values(exitCodes)) {
@@ -339,7 +371,7 @@ t.test('tables have even rows, and the defaults of options that count', async (t
         .map((line) => line.split(/(?<!\\)\|/).map((cell) => cell.trim().replaceAll('`', '')))
       const uneven = rows.filter((row) => row.length !== head.length)
       t.strictSame(uneven, [], `${page}: ${head}`)
-      const column = head.indexOf('default')
+      const column = head.findIndex((cell) => /^default$/i.test(cell))
       for (const row of rows) {
         const [name = ''] = (row[1] ?? '').split(':')
         if (column < 0 || !isOption(name) || !textNames.includes(name)) continue
@@ -473,5 +505,8 @@ t.test('the page about SCGI has every limit with its default', async (t) => {
     t.equal(numbers[text], value, name)
     t.match(textOf('docs/scgi.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
   }
-  t.match(textOf('docs/scgi.md'), `${LINGER_TIME / 1000} s and ${LINGER_BYTES / 1024 ** 2} MiB`)
+  t.match(
+    textOf('docs/scgi.md').replaceAll('\n', ' '),
+    `${LINGER_TIME / 1000} s and ${LINGER_BYTES / 1024 ** 2} MiB`,
+  )
 })

@@ -19,12 +19,10 @@ const notRun: readonly [beginning: RegExp, why: string][] = [
     /^(# configuration file|# HELP|kids cannot|killed kid|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
     'this is printed',
   ],
-  [/^(src\/|cli)$/, 'a picture of the source'],
   [
     /^(FROM|containers:|\[\w+\]$|\/var\/log|upstream|backend|8000 stream|readinessProbe)/,
     'of another program',
   ],
-  [/^(\/\/ before)/, 'a program, and what to do with it'],
   // What cannot be typed here.
   [/^(npm install|npm pkg|npm init)/, 'asks the registry, or changes this package'],
   [/^(npm (ci|run|test)|npx tap|node src\/|\.ci\/run)/, 'the work on this repository itself'],
@@ -45,7 +43,7 @@ const notRun: readonly [beginning: RegExp, why: string][] = [
     /^(\$|node examples|npx preforkd .*examples|npx preforkd --program|cc )/,
     'examples.test.ts runs the examples',
   ],
-  [/^preforkd (list|ctl|top)/, 'asks a server that runs, as test/cli/ctl.test.ts does'],
+  [/^preforkd (list|ctl|top|status)/, 'asks a server that runs, as test/cli/ctl.test.ts does'],
   [/^(ssh|curl) /, 'asks a server that runs, as test/admin does'],
   [/^pgrep /, 'asks a server that runs, as test/features/service/pid-file.test.ts does'],
   [/^kill .*pgrep/, 'signals a server that runs, as test/cli/several.test.ts does'],
