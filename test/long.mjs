@@ -86,6 +86,8 @@ export const long = [
   'test/features/http/own-limits.test.ts',
   'test/process/requests.test.ts',
   'test/process/tls.test.ts',
+  // Programs under node and under preforkd, in every way to load them.
+  'test/process/as-under-node.test.ts',
   // The rest.
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',

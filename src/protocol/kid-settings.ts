@@ -9,6 +9,9 @@ export const kidSettingsName = 'PREFORKD_KID_SETTINGS'
 /** The launcher sets this to the number of the kid, for programs that require it (sd_listen_fds). */
 export const launcherPid = 'LISTEN_PID'
 
+/** `process` has the symbol of this name if the app's entry was given to the CommonJS loader. */
+export const commonJsEntryMark = 'preforkd.commonJsEntry'
+
 /** The options that our own kid reads, and what else it needs: features add to this type. Durations are in milliseconds. undefined: it is off. */
 export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly blocking: 'on' | 'off'

@@ -9,7 +9,7 @@ test('a handler is run by our program, and a program that listens by itself', as
   const numbers = { number: 1, index: 0, generation: 1 }
   for (const [options, end] of [
     [{ handler: '/h.js' }, /\/kid\/main\.js$/],
-    [{ app: '/s.js' }, /--import file:\S+\/kid\/app\.js \/s\.js$/],
+    [{ app: '/s.js' }, /--import data:\S+%2Fkid%2Fapp\.js\S+ \/s\.js$/],
   ] as const) {
     const release = pinRelease(parseOptions(options))
     const kid = { options: release.options, release, listeners: [], numbers, files: [] }

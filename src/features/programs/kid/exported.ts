@@ -3,8 +3,11 @@
 import { createRequire } from 'node:module'
 import { Server } from 'node:net'
 import { pathToFileURL } from 'node:url'
+import { KidError } from '../../../errors.js'
 import type { LoadedModule } from '../../../kid/kernel/handler/handler.js'
 import type { Load } from '../../../kid/life/own-kid.js'
+import { commonJsEntryMark } from '../../../protocol/kid-settings.js'
+import { readOrEmpty } from '../../../system/processes/proc.js'
 import { exportsOf, type protocolOf } from '../../handlers/load.js'
 import { appOf } from '../../http/server/apps.js'
 import type { Claims } from './places.js'
@@ -13,7 +16,22 @@ import type { Claims } from './places.js'
 export async function programOf(path: string, load: Load): Promise<LoadedModule> {
   // Until then Node.js has not begun to run the program, and can import nothing from here.
   await new Promise(setImmediate)
-  return exportsOf(await load(pathToFileURL(path).href)) as unknown as LoadedModule
+  const main = Reflect.has(process, Symbol.for(commonJsEntryMark)) ? process.mainModule : undefined
+  // An import would bypass the require hook that has compiled it, or run a failed module again.
+  const namespace = main === undefined ? await load(pathToFileURL(path).href) : toNamespace(main)
+  return exportsOf(namespace) as unknown as LoadedModule
+}
+
+/** What an import of a CommonJS module would give, as far as a kid reads it. */
+function toNamespace({ exports, filename, loaded }: NodeJS.Module): object {
+  if (!loaded) throw new KidError(`${filename} has thrown an error while it loaded`)
+  // An app may have methods with these names, as those of Feathers do. They are not hooks.
+  const isExported = (name: string) =>
+    exports.constructor === Object || readOrEmpty(filename).includes(`exports.${name}`)
+  const hooks = ['setup', 'teardown'].filter(
+    (name) => Object.hasOwn(exports ?? {}, name) && isExported(name),
+  )
+  return { ...Object.fromEntries(hooks.map((name) => [name, exports[name]])), default: exports }
 }
 
 /** Listens at the places that the program has, until it has a server for each. */

@@ -5,6 +5,7 @@ import { isOwn, type OwnServes } from '../../../options/serves.js'
 import { builtFile } from '../../../package.js'
 import { pathOfDescriptor, places } from '../../../system/processes/kid-files.js'
 import { wordsOf } from '../../../system/processes/launcher.js'
+import { loaderOfDescriptor, loaderOfFile } from './app-loader.js'
 import { nameDescriptors } from './server-command.js'
 import { servesOf, type WantedKid } from './wanted-kid.js'
 
@@ -37,28 +38,12 @@ export function programOf(wanted: WantedKid, added: readonly string[], fd: numbe
 /** What Node.js is to run: our program, or before a program that listens by itself what makes its process our kid. */
 function ourArguments(serves: OwnServes, path: string, fd: number | undefined): readonly string[] {
   if (serves.kind === 'app') {
-    const first = fd === undefined ? pathToFileURL(path).href : loaderOf(pathOfDescriptor(fd))
-    return ['--import', first, serves.path, ...serves.args]
+    const loader =
+      fd === undefined
+        ? loaderOfFile(pathToFileURL(path).href)
+        : loaderOfDescriptor(pathOfDescriptor(fd))
+    return ['--import', loader, serves.path, ...serves.args]
   }
   // Node.js would look for the name of a file that may have none. The kid takes the flag away from its own processes.
   return fd === undefined ? [path] : ['--preserve-symlinks-main', pathOfDescriptor(fd), path]
-}
-
-/**
- * A module that loads the kid's program, because `--import` finds no file without a name. The processes that the program
- * starts have this flag too, but neither the descriptor nor this pid.
- */
-function loaderOf(program: string): string {
-  const text = `
-    import { readFileSync } from 'node:fs'
-    import { createRequire } from 'node:module'
-    import { compileFunction } from 'node:vm'
-    if (process.env.LISTEN_PID === String(process.pid)) {
-      const module = { exports: {} }
-      const names = ['module', 'exports', 'require', '__filename']
-      const kid = compileFunction(readFileSync('${program}', 'utf8'), names, { filename: '${program}' })
-      kid(module, module.exports, createRequire('/'), '${program}')
-      await module.exports.app((url) => import(url))
-    }`
-  return `data:text/javascript,${encodeURIComponent(text.replace(/\n\s*/g, '\n'))}`
 }

@@ -1,0 +1,97 @@
+/** The module that Node.js preloads to turn the process of an app into a kid. */
+
+import { commonJsEntryMark } from '../../../protocol/kid-settings.js'
+
+/*
+ * It is a `data:` URL for `--import`, because nothing else runs before an app without a file on
+ * disk. `--require` resolves symlinks, so it cannot open /proc/self/fd/N of a memory file, and each
+ * new thread would need the file again. Running the kid as the main script would change
+ * `process.argv` for the user's own preloads, and `--eval` would break `util.parseArgs()`.
+ *
+ * But `--import` makes Node.js load the entry with the ESM loader, which ignores require hooks
+ * (ts-node, Babel) and leaves `module.parent` undefined. So `loadCommonJsEntry` undoes that.
+ */
+
+const imports = `
+  import { existsSync, readFileSync } from 'node:fs'
+  import Module from 'node:module'
+  import { basename, dirname, isAbsolute, join } from 'node:path'
+  import { compileFunction } from 'node:vm'
+  import { isMainThread } from 'node:worker_threads'
+  const require = Module.createRequire('/')
+  const entry = process.argv[1] ?? ''
+  const flags = [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/[ "]/)]
+  const count = (name) => flags.filter((flag) => name.test(flag.replaceAll('_', '-'))).length
+  const isKid = isMainThread && process.env.LISTEN_PID === String(process.pid)`
+
+/** Whether plain `node` would use the ESM loader too. One `--import` is this module. */
+const usesEsmLoader = `
+  function usesEsmLoader() {
+    if (count(/^--(import|(experimental-)?loader|entry-url)(=|$)/) > 1) return true
+    if (count(/^--experimental-(default-type|(default-)?config-file)/) > 0) return true
+    let file
+    try { file = require.resolve(entry) } catch { return false }
+    if (/[.](mjs|mts|wasm)$/.test(file)) return true
+    if (/[.]c[jt]s$/.test(file)) return false
+    for (let at = dirname(file); basename(at) !== 'node_modules'; at = dirname(at)) {
+      const json = join(at, 'package.json')
+      if (existsSync(json)) {
+        try { return JSON.parse(readFileSync(json, 'utf8').trim()).type === 'module' } catch { return true }
+      }
+      if (at === '/') break
+    }
+    return false
+  }`
+
+/**
+ * Loads the entry as `node` does, outside of any promise job. Then it never settles, so that
+ * Node.js does not import the entry as well. The exception is a file in which Node.js has detected
+ * ESM syntax: it unsets `process.mainModule`, and waits for this module.
+ *
+ * Node.js would end with exit code 13 for the unsettled `await` when the event loop is empty. The
+ * two `exit` listeners, the first and the last, keep the program's own exit code. They are removed
+ * again if the event loop goes on.
+ */
+const loadCommonJsEntry = `
+  function loadCommonJsEntry() {
+    const keepCode = () => { process.exitCode ??= 0 }
+    const exit = () => process.exit()
+    const onEmptyLoop = () => process.nextTick(() => {
+      process.prependListener('exit', keepCode).on('exit', exit)
+      setImmediate(() => process.off('exit', keepCode).off('exit', exit)).unref()
+    })
+    process.on('beforeExit', onEmptyLoop)
+    Object.defineProperty(process, Symbol.for('${commonJsEntryMark}'), { value: true })
+    return new Promise((resolve) => process.nextTick(() => {
+      Module._load(entry, null, true)
+      if (process.mainModule !== undefined) return
+      process.off('beforeExit', onEmptyLoop)
+      resolve()
+    }))
+  }`
+
+/** Threads inherit the flag. They need the CommonJS loader only for a require hook. */
+const loadEntry = `
+  const isHookedThread = !isMainThread && isAbsolute(entry) && count(/^(-r|--require)(=|$)/) > 0
+  if ((isKid || isHookedThread) && !usesEsmLoader()) await loadCommonJsEntry()`
+
+/** The loader for a kid that inherits its program, at this path below /proc/self/fd. */
+export function loaderOfDescriptor(program: string): string {
+  return loaderWith(`
+    const module = { exports: {} }
+    const names = ['module', 'exports', 'require', '__filename']
+    const kid = compileFunction(readFileSync('${program}', 'utf8'), names, { filename: '${program}' })
+    kid(module, module.exports, require, '${program}')
+    await module.exports.app((url) => import(url))`)
+}
+
+/** The loader for a system on which a kid's program needs a name. */
+export function loaderOfFile(url: string): string {
+  return loaderWith(`await import(${JSON.stringify(url)})`)
+}
+
+/** Processes that a thread starts have the flag too, but neither the descriptor nor the pid. */
+function loaderWith(startKid: string): string {
+  const parts = [imports, usesEsmLoader, loadCommonJsEntry, `if (isKid) {${startKid}}`, loadEntry]
+  return `data:text/javascript,${encodeURIComponent(parts.join('\n').replace(/\n\s*/g, '\n'))}`
+}

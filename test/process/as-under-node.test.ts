@@ -1,0 +1,91 @@
+/**
+ * Runs small programs under `node` and under preforkd, and compares what they observe. A difference
+ * is a bug, unless the table "What differs" of docs/apps.md names the observation.
+ */
+
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { type Test, test } from 'tap'
+import { freePort, shortDirectory } from '../harness/places.js'
+import { until } from '../harness/processes.js'
+import { command, fixture, Started } from '../harness/started.js'
+
+interface Row {
+  /** Below test/fixtures/compared. */
+  readonly file: string
+  /** Flags of Node.js. */
+  readonly flags?: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+  readonly skip?: string | false
+}
+
+const cwd = fixture('compared')
+const hook = ['-r', join(cwd, 'hook.cjs')]
+const preload = ['--import', join(cwd, 'preload.mjs')]
+const detectsSyntax = Reflect.get(process.features, 'require_module') === true
+
+const rows: readonly Row[] = [
+  { file: 'module.cjs' },
+  { file: 'module.cjs', flags: hook },
+  { file: 'module.cjs', flags: [...hook, ...preload] },
+  { file: 'module.cjs', env: { NODE_OPTIONS: preload.join('=') } },
+  { file: 'module.cjs', flags: ['--import=tsx'] },
+  { file: 'module.mjs', flags: hook },
+  { file: 'module.mjs', flags: ['--import=tsx'] },
+  { file: 'esm-package' },
+  { file: 'typeless/main', skip: !detectsSyntax && 'this Node.js does not detect ESM syntax' },
+  { file: 'hooked.typed', flags: hook },
+  { file: 'hooked.typed', env: { NODE_OPTIONS: hook.join(' ') } },
+  { file: 'threads.cjs' },
+  { file: 'threads.cjs', flags: hook },
+]
+
+/** The code spans in the first column of the table. */
+function documentedDifferences(): Set<string> {
+  const page = readFileSync(new URL('../../docs/apps.md', import.meta.url), 'utf8')
+  const section = page.split(/^## /m).find((text) => text.startsWith('What differs')) ?? ''
+  const cells = section.match(/^\|[^|]+/gm) ?? []
+  return new Set(
+    cells.flatMap((cell) => [...cell.matchAll(/`(.+?)`/g)].map(([, name]) => `${name}`)),
+  )
+}
+
+async function observe(t: Test, row: Row, runner: readonly string[], port: number) {
+  const report = join(shortDirectory(t), 'report')
+  const words = [process.execPath, ...runner, ...(row.flags ?? []), join(cwd, row.file), '-a', 'b']
+  const run = new Started(words, { cwd, env: { ...row.env, PORT: `${port}`, REPORT: report } })
+  t.teardown(() => run.killAll())
+  await until(() => existsSync(report) || run.exit !== undefined, 'the report').catch(() => {})
+  if (!existsSync(report)) throw new Error(`no report from ${words.join(' ')}:\n${run.lastWords}`)
+  await run.endBy('SIGTERM')
+  return JSON.parse(readFileSync(report, 'utf8')) as Record<string, unknown>
+}
+
+const documented = documentedDifferences()
+/** For each observation, whether it differed in any row. */
+const hasDiffered = new Map<string, boolean>()
+
+for (const row of rows) {
+  const { file, flags = [], env = {}, skip = false } = row
+  const words = [...Object.entries(env).map((pair) => pair.join('=')), ...flags, file]
+  const title = `as under node: ${words.join(' ').replaceAll(`${cwd}/`, '')}`
+  test(title, { skip }, async (t) => {
+    const port = await freePort()
+    const plain = await observe(t, row, [], port)
+    const inKid = await observe(t, row, [command, '--no-config', '--kids', '1'], port)
+    t.strictSame(Object.keys(inKid), Object.keys(plain), 'the same observations')
+    for (const [name, expected] of Object.entries(plain)) {
+      // An error without a code is a mistake in the program, which would be the same in both.
+      t.notMatch(JSON.stringify(expected), /^"throws \w*Error/, `${name} can be observed`)
+      const differs = !isDeepStrictEqual(inKid[name], expected)
+      hasDiffered.set(name, differs || hasDiffered.get(name) === true)
+      if (!documented.has(name)) t.strictSame(inKid[name], expected, name)
+    }
+  })
+}
+
+test('docs/apps.md lists no difference from node that is gone', async (t) => {
+  const gone = [...documented].filter((name) => hasDiffered.get(name) === false)
+  t.strictSame(gone, [])
+})
