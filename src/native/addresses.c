@@ -89,8 +89,8 @@ static napi_value send_to(napi_env env, napi_callback_info info) {
   return outcome(env, sendto(fd, data, size, 0, (struct sockaddr *)&un, length));
 }
 
-/* bindUnix(fd, path) */
-static napi_value bind_unix(napi_env env, napi_callback_info info) {
+/* Makes a call that takes a descriptor and the address of a Unix socket. */
+static napi_value with_path(napi_env env, napi_callback_info info, int (*call)(int, const struct sockaddr *, socklen_t)) {
   napi_value values[2];
   int fd;
   struct sockaddr_un un;
@@ -99,7 +99,17 @@ static napi_value bind_unix(napi_env env, napi_callback_info info) {
   CHECK(napi_get_value_int32(env, values[0], &fd));
   CHECK(unix_address(env, values[1], &un, &length));
   if (length == 0) return number(env, -ENAMETOOLONG);
-  return outcome(env, bind(fd, (struct sockaddr *)&un, length));
+  return outcome(env, call(fd, (struct sockaddr *)&un, length));
+}
+
+/* bindUnix(fd, path) */
+static napi_value bind_unix(napi_env env, napi_callback_info info) {
+  return with_path(env, info, bind);
+}
+
+/* connectUnix(fd, path) */
+static napi_value connect_unix(napi_env env, napi_callback_info info) {
+  return with_path(env, info, connect);
 }
 
 static napi_value name_object(napi_env env, const char *family, const char *host, int port, const char *path, size_t path_length) {
@@ -184,6 +194,7 @@ const struct function address_calls[] = {
   { "disconnect", .one = disconnect },
   { "sendTo", send_to },
   { "bindUnix", bind_unix },
+  { "connectUnix", connect_unix },
   { "getSocketName", get_socket_name },
   { "getPeerName", get_peer_name },
   { "getPeerCredentials", get_peer_credentials },

@@ -84,13 +84,17 @@ static int seal_file(int fd) {
 }
 #endif
 
-/* map(fd, size): the first bytes of a file as an ArrayBuffer, until the process ends. What is written to it is in the file. */
+/* map(fd, size, offset): a part of a file as an ArrayBuffer, until the process ends. What is written to it is in the file. */
 static napi_value map_file(napi_env env, napi_callback_info info) {
-  int fd, size;
+  napi_value values[3];
+  int fd, size, offset;
   void *data;
   napi_value result;
-  CHECK(two_ints(env, info, &fd, &size));
-  data = mmap(NULL, (size_t)size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  CHECK(arguments(env, info, 3, values));
+  CHECK(napi_get_value_int32(env, values[0], &fd));
+  CHECK(napi_get_value_int32(env, values[1], &size));
+  CHECK(napi_get_value_int32(env, values[2], &offset));
+  data = mmap(NULL, (size_t)size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, (off_t)offset);
   if (data == MAP_FAILED) return outcome(env, -1);
   if (napi_create_external_arraybuffer(env, data, (size_t)size, NULL, NULL, &result) == napi_ok) return result;
   /* Some programs that embed Node.js allow no such buffers. */

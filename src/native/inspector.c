@@ -10,26 +10,29 @@
 #ifdef __linux__
 /* What Node.js does at SIGUSR1: it posts a semaphore, for which a thread of its own waits. */
 static void (*open_inspector)(int, siginfo_t *, void *);
+/* The parent of preforkd. For a worker of node:cluster it is the grandparent. */
+static pid_t parent;
 
 /*
- * Other processes of this user may send the signal too. The kernel says who did, and only kill() may claim SI_USER. Both calls
- * are safe in a handler.
+ * Other processes of this user may send the signal too. The kernel says who did, and only kill() may claim SI_USER. The call
+ * is safe in a handler.
  */
 static void on_signal_of_parent(int signal, siginfo_t *info, void *context) {
   (void)signal;
   int before = errno;
-  if (info->si_code == SI_USER && info->si_pid == getppid()) open_inspector(SIGUSR1, info, context);
+  if (info->si_code == SI_USER && info->si_pid == parent) open_inspector(SIGUSR1, info, context);
   errno = before;
 }
 
 /*
- * inspectAt(signal): from now on this signal opens the inspector of Node.js, if the parent of this process has sent it. Call
+ * inspectAt(signal, sender): from now on this signal opens the inspector of Node.js, if the process `sender` has sent it. Call
  * it before anybody listens for SIGUSR1. -ENOENT if Node.js would not open it at SIGUSR1.
  */
-static int inspect_at(int signal) {
+static int inspect_at(int signal, int sender) {
   struct sigaction action;
   if (sigaction(SIGUSR1, NULL, &action) != 0) return -1;
   if (action.sa_handler == SIG_DFL || action.sa_handler == SIG_IGN) return fail_with(ENOENT);
+  parent = sender;
   open_inspector = action.sa_sigaction;
   action.sa_sigaction = on_signal_of_parent;
   action.sa_flags = SA_SIGINFO | SA_RESTART;
@@ -44,7 +47,7 @@ static int ignore_signal(int signal) {
 }
 
 const struct function inspector_calls[] = {
-  { "inspectAt", .one = ONLY_LINUX(inspect_at) },
+  { "inspectAt", .two = ONLY_LINUX(inspect_at) },
   { "ignoreSignal", .one = ignore_signal },
   { NULL },
 };

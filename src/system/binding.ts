@@ -50,6 +50,8 @@ export interface Binding {
   /** Negative seconds: close never waits, as usual. */
   setLinger(fd: number, seconds: number): Result
   bindUnix(fd: number, path: string): Result
+  /** Done at once if the listener has room in its backlog; otherwise -EAGAIN. */
+  connectUnix(fd: number, path: string): Result
   /** Two connected Unix sockets, close-on-exec and blocking. Linux and BSD only. */
   socketPair(): [number, number] | Result
   /** A Unix datagram socket, close-on-exec and non-blocking. */
@@ -87,8 +89,8 @@ export interface Binding {
   memoryFile(): Result
   /** Nobody can change a file of `memoryFile` any more, whoever has it open. Linux only. */
   seal(fd: number): Result
-  /** The first bytes of a file as memory that is the file, until the process ends. */
-  map(fd: number, size: number): ArrayBuffer | Result
+  /** A part of a file as memory that is the file, until the process ends. `offset` is a multiple of the page size. */
+  map(fd: number, size: number, offset: number): ArrayBuffer | Result
   /** Returns the number of bytes, 0 at the end of file. -EAGAIN if a non-blocking descriptor has nothing to read. */
   read(fd: number, buffer: Uint8Array): Result
   /** Writes the first bytes of a buffer, or all. Returns how many were written, which may be fewer. */
@@ -133,10 +135,10 @@ export interface Binding {
    */
   waitFor(type: 0 | 1 | 3, id: number, reap: 0 | 1): [number, number, number] | Result
   /**
-   * From now on this signal opens the inspector of Node.js, if the parent of this process sends it. -ENOENT if Node.js would
+   * From now on this signal opens the inspector of Node.js, if the process `sender` sends it. -ENOENT if Node.js would
    * not open it at SIGUSR1. Linux only.
    */
-  inspectAt(signal: number): Result
+  inspectAt(signal: number, sender: number): Result
   ignoreSignal(signal: number): Result
   /** Returns the descriptor of a timer. It is readable once the time is over. -ENOTSUP except on Linux. */
   timerOpen(): Result

@@ -52,11 +52,11 @@ export function openMemoryFile(): number | undefined {
 }
 
 /**
- * The first bytes of a file, as memory. What is written to it is in the file at once, also if the process dies. Returns undefined if
+ * A part of a file, as memory. What is written to it is in the file at once, also if the process dies. Returns undefined if
  * the system refuses.
  */
-export function mapFile(fd: number, size: number): ArrayBuffer | undefined {
-  const memory = binding.map(fd, size)
+export function mapFile(fd: number, size: number, offset = 0): ArrayBuffer | undefined {
+  const memory = binding.map(fd, size, offset)
   return typeof memory === 'number' ? undefined : memory
 }
 

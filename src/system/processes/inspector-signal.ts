@@ -23,12 +23,12 @@ export const inspectorFlags = [
  * From now on this process opens its inspector when its parent sends the signal. Call this before there is a listener for
  * SIGUSR1: it takes the place of what Node.js does. Does nothing if Node.js or the system cannot do this.
  */
-export function obeyInspectorSignal(): void {
+export function obeyInspectorSignal(parent = process.ppid): void {
   const { execArgv } = process
   const at = execArgv.lastIndexOf(inspectorFlags[0])
   // The processes that the app starts have no parent that would ask.
   if (at >= 0) execArgv.splice(at, inspectorFlags.length)
-  if (process.listenerCount('SIGUSR1') > 0 || binding.inspectAt(inspectorSignal) < 0) return
+  if (process.listenerCount('SIGUSR1') > 0 || binding.inspectAt(inspectorSignal, parent) < 0) return
   // Node.js has a thread that opens the inspector. If that is woken when the process has all but ended, it aborts.
   process.once('exit', () => binding.ignoreSignal(inspectorSignal))
 }

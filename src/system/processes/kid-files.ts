@@ -46,13 +46,13 @@ export function pathOfDescriptor(fd: number): string {
   return `/proc/self/fd/${fd}`
 }
 
-/** Closes them in a kid, which has loaded them. `launches`: it still needs the launcher, for programs of its own. */
-export function leaveKidFiles(launches: boolean): void {
+/** Closes them in a kid, which has loaded them. `launches`: it still needs the launcher, for programs of its own. `mayFork`: its workers will need them all. */
+export function leaveKidFiles(launches: boolean, mayFork = false): void {
   if (programFd === undefined) return
-  const launcher = programFd + places.launcher
-  for (const fd of [programFd + places.program, programFd + places.addon]) close(fd)
-  if (launches) setCloseOnExec(launcher)
-  else close(launcher)
+  for (const offset of [places.program, places.addon, places.launcher]) {
+    if (mayFork || (launches && offset === places.launcher)) setCloseOnExec(programFd + offset)
+    else close(programFd + offset)
+  }
 }
 
 /** A copy, because some tools write a new release into the old file, which would change an open one too. */

@@ -19,6 +19,11 @@ export function setParentDeathSignal(signal: NodeJS.Signals): void {
   orUnable(result, 'setting the parent death signal', signal)
 }
 
+/** Undoes `setParentDeathSignal`. */
+export function clearParentDeathSignal(): void {
+  binding.parentDeathSignal(0)
+}
+
 /**
  * From now on this process writes no core file, and no process of the same user can read or change its memory; root still
  * can. Each process must call this itself, because exec undoes it; so programs that it starts are not protected.
