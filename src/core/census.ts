@@ -5,6 +5,7 @@ import { isBlocked } from './kids/kid-states.js'
 import { isOnItsLast } from './kids/recycling.js'
 import type { KeptKids } from './pool/pool.js'
 import type { State } from './scoreboard.js'
+import { canServe, isWorker } from './units/members.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -37,8 +38,6 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   let stretching = 0
   let leaving = 0
   const kept: KeptKids = { staying: 0, pending: 0, idle: 0, idleSince: never, hasZero: false }
-  // Whether one that stays is the primary.
-  let hasPrimary = false
   // Whether a kid waits to be replaced. One on its last connections does not.
   let hasOutgoing = false
   // Parked connections, and requests on them that wait for a slot in their kid.
@@ -69,13 +68,13 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
       leaving++
       continue
     }
-    hasPrimary ||= isKept && kid.isPrimary && !kid.isCanary
-    if (kid.isApart) continue
     const blocked = isBlocked(kid)
     const isFree = stage === 'up' && order === undefined && !isFull(kid) && !blocked
     staying++
     if (stage === 'pending') pending++
-    else if (isFree) idle++
+    else if (!canServe(kid)) {
+      // Its slots are no room for anybody.
+    } else if (isFree) idle++
     else if (blocked) {
       // Nobody knows when it will have room.
     } else if (order?.late) {
@@ -83,7 +82,7 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
       lateRoom += Math.max(0, kid.slots - kid.held)
     } else if (order?.isStanding === false) ordered++
     else if (order === undefined && kid.stretches) stretching++
-    if (kid.isCanary) continue
+    if (kid.isCanary || isWorker(kid)) continue
     if (!isKept) {
       hasOutgoing ||= !isOnItsLast(kid)
       continue
@@ -105,7 +104,6 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
     stretching,
     leaving,
     kept,
-    hasPrimary,
     hasOutgoing,
     parked,
     waiting,

@@ -4,16 +4,15 @@ import { settingsOfKid } from './canary/canary-kids.js'
 import { dueOf } from './census.js'
 import { ping } from './kids/hanging.js'
 import type { Kid } from './kids/kid-record.js'
-import { killKid } from './kids/leaving.js'
+import { askToEnd, killKid } from './kids/leaving.js'
 import { replaceSoon } from './kids/recycling.js'
 import type { KidNumber } from './numbers.js'
 import { lapseOrder } from './orders/orders.js'
 import type { State } from './scoreboard.js'
 import { comeUp } from './statuses.js'
 import type { Step } from './step.js'
+import { isWorker } from './units/members.js'
 
-/** How long, in milliseconds, a program may clean up after it was not up in time. */
-const cleansUpFor = 5_000
 /** How long, in milliseconds, a kid without a limit may take to start if others wait for that: the default of readyTimeout. */
 const startsWithin = 10_000
 
@@ -46,10 +45,8 @@ function expireKid(step: Step, kid: Kid): void {
     const detail = whyOverdue(state, kid, now)
     const { asksFirst } = settingsOfKid(state, kid)
     if (asksFirst && kid.stage === 'pending' && !kid.wasAsked && !kid.hungUp) {
-      kid.wasAsked = true
-      kid.deadline = now + cleansUpFor
-      const { number } = kid
-      step.effects.push({ type: 'leave', kid: number }, { type: 'tooSlow', kid: number, detail })
+      askToEnd(step, kid)
+      step.effects.push({ type: 'tooSlow', kid: kid.number, detail })
     } else killKid(step, kid, kid.overdue, detail)
     return
   }
@@ -84,7 +81,8 @@ export function hurry({ state, now }: Step): void {
   const { canary } = state.generations
   if (canary !== undefined) canary.isAwaited = true
   for (const kid of state.kids.values()) {
-    const isStarting = kid.stage === 'pending' && kid.readySlots === 0
+    const isReady = kid.readySlots > 0 && kid.unit?.hasStarted !== false
+    const isStarting = kid.stage === 'pending' && !isReady && !isWorker(kid)
     if (!isStarting || kid.deadline !== Number.POSITIVE_INFINITY) continue
     kid.deadline = Math.max(now, kid.since + startsWithin)
     state.due = Math.min(state.due, kid.deadline)

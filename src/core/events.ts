@@ -5,6 +5,7 @@ import type { Evidence, Failure, Responses } from './canary/verdict.js'
 import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { Memory } from './pool/memory.js'
 import type { CoreSettings } from './settings.js'
+import type { StartRules } from './units/unit-record.js'
 
 /** What happened. Kids and listeners go by number. */
 export type Event =
@@ -44,6 +45,21 @@ export type Event =
    * server needs the address itself.
    */
   | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean; atOnce?: boolean }
+  /**
+   * The program of a kid forks a worker with this index. `listeners` are those that the kid serves
+   * itself. Both they and `rules` count only at the first fork.
+   */
+  | {
+      type: 'fork'
+      kid: KidNumber
+      index: number
+      listeners: readonly ListenerNumber[]
+      rules: StartRules
+    }
+  /** A process of a unit has called `process.send('ready')`. */
+  | { type: 'programReady'; kid: KidNumber }
+  /** A primary has reaped a worker. `isReplaced`: it has forked another since that one disconnected. */
+  | { type: 'workerExit'; kid: KidNumber; isCrash: boolean; isReplaced: boolean }
   /** What is known of the memory now; undefined if it does not limit the pool. */
   | { type: 'memory'; memory: Memory | undefined }
   /** There is no memory for one more kid, and some have been leaving for long. */
@@ -153,7 +169,14 @@ export type Action =
     }
   | { type: 'watch'; listener: ListenerNumber }
   | { type: 'unwatch'; listener: ListenerNumber }
-  | { type: 'spawn'; kid: KidNumber; index: number; generation: number; isPrimary?: boolean }
+  | {
+      type: 'spawn'
+      kid: KidNumber
+      index: number
+      generation: number
+      isPrimary?: boolean
+      workerOf?: KidNumber
+    }
   | { type: 'leave'; kid: KidNumber }
   | { type: 'quit'; kid: KidNumber }
   | { type: 'pressure'; kid: KidNumber }
@@ -194,6 +217,8 @@ export type News =
   | { type: 'leaving'; kid: KidNumber; reason: string }
   /** It was not up in time, and was asked to end. */
   | { type: 'tooSlow'; kid: KidNumber; detail: string }
+  /** A primary is asked to end, because this worker or all of them have crashed during the start. */
+  | { type: 'unitFailed'; kid: KidNumber; worker: KidNumber | undefined }
   /** Its event loop has not turned for so many milliseconds, and that is allowed. */
   | { type: 'blocked'; kid: KidNumber; lasted: number }
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }

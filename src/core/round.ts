@@ -34,6 +34,8 @@ import { kidOf, listenerOf, mayAsk, type State, wantsDepth } from './scoreboard.
 import { onStatus } from './statuses.js'
 import { census, newStep, type Step, wake } from './step.js'
 import { beginStop, drainOn, endStop, handOver, park } from './stopping.js'
+import { isWorker } from './units/members.js'
+import { onFork, onProgramReady, onWorkerExit, superviseUnits } from './units/units.js'
 
 /*
  * The parent passes in events as they come, and a `turn` once in every turn of its event loop, in the check phase. Events
@@ -95,13 +97,16 @@ const reactions: {
     const kid = kidOf(step.state, number)
     buryKid(step, kid)
     noteKidGone(step, kid)
-    if (kid.slots === 0) failReload(step, kid)
+    if (kid.slots === 0 && !isWorker(kid)) failReload(step, kid)
     endReload(step)
     endStop(step)
   },
   meddled: onMeddled,
   opened: onOpened,
   listens: onListens,
+  fork: onFork,
+  programReady: onProgramReady,
+  workerExit: onWorkerExit,
   memory({ state }, { memory }) {
     state.pool.memory = memory
   },
@@ -191,6 +196,7 @@ function turn(step: Step, depths: readonly number[]): void {
   const { state } = step
   switchQueueOrder(step)
   if (step.now >= state.due) expire(step)
+  if (state.hasUnits) superviseUnits(step)
   if (state.settings.programsListen && state.phase === 'running') shutUnserved(step)
   if (state.phase === 'running') {
     switchOver(step)

@@ -86,6 +86,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     },
     /** Whether clients are giving up, so that requests are queued in kids. Belongs to newest-first.ts. */
     isNewestFirst: false,
+    /** Whether a program has ever forked. Otherwise a turn need not search for units. */
+    hasUnits: false,
     /** The generations of kids. Belongs to generations.ts. */
     generations: {
       /** The generation of new kids, and the last number that was given to a generation. */
@@ -93,8 +95,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       last: 1,
       /** The last generation of which a kid has been up; 0 if there is none. */
       proven: 0,
-      /** The last generation whose program has a primary that only looks after the others; 0 if there is none. */
-      forking: 0,
+      /** The generations whose program forks, of the current one and the one before. */
+      forking: [] as readonly number[],
       reload: undefined as Reload | undefined,
       /** The release that is under test. Belongs to canary.ts. */
       canary: undefined as Canary | undefined,

@@ -18,6 +18,7 @@ import { newAttempt, rest } from './listeners/resting.js'
 import { endOrder, spendOrder } from './orders/orders.js'
 import { listenerOf } from './scoreboard.js'
 import type { Step } from './step.js'
+import { isWorker, leaderOf, workersOf } from './units/members.js'
 
 /** Handles one line. Returns why the kid broke the protocol, or undefined. Lines of a killed kid are ignored. */
 export function onStatus(step: Step, kid: Kid, status: Status): string | undefined {
@@ -26,7 +27,6 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   const isFirst = kid.slots === 0
   if (status.type === 'idle') {
     if (!isFirst || kid.readySlots > 0) return 'said idle twice'
-    kid.isApart = false
     kid.takesStanding = status.next === true
     kid.tellsClients = status.clients === true
     kid.takesPings = status.pings === true
@@ -34,7 +34,6 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     comeUp(step, kid, status.slots)
     return undefined
   }
-  if (status.type === 'primary') return standApart(step, kid)
   const mayEnd = kid.readySlots > 0 && (status.type === 'leaving' || status.type === 'shutdown')
   if (isFirst && !mayEnd) return `said ${status.type} before idle`
   switch (status.type) {
@@ -143,30 +142,18 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   }
 }
 
-/**
- * The kid's program has forked, so it is up, and the others are what it has forked. Until then it may have been a kid like them,
- * with connections that it still finishes.
- */
-function standApart(step: Step, kid: Kid): string | undefined {
-  const { generations, pool } = step.state
-  if (!kid.isPrimary) return 'said primary, and is none'
-  if (kid.slots > 0 && kid.fullAt === 0) return 'said primary twice'
-  if (!kid.isCanary) {
-    generations.forking = Math.max(generations.forking, kid.generation)
-    // It was spawned as one of the first kids, and is none.
-    if (!kid.isApart && kid.stage === 'pending') pool.firstKids++
-  }
-  kid.isApart = true
-  if (kid.slots === 0) comeUp(step, kid, 1)
-  kid.fullAt = 0
-  kid.takesStanding = false
-  step.census = undefined
-  return undefined
-}
-
 /** A kid is up. Also called for servers that say nothing, once they have lived for a while. */
 export function comeUp(step: Step, kid: Kid, slots: number): void {
-  const { state, effects } = step
+  const { state, now, effects } = step
+  const leader = leaderOf(state, kid)
+  if (leader?.unit !== undefined && leader.stage === 'pending') {
+    // A unit comes up as a whole.
+    if (isWorker(kid)) leader.unit.loadedAt = now
+    if (isWorker(kid) || !leader.unit.hasStarted) {
+      kid.readySlots = slots
+      return
+    }
+  }
   if (kid.stage === 'pending' && awaitsOthers(state, kid)) {
     kid.readySlots = slots
     kid.deadline = Number.POSITIVE_INFINITY
@@ -177,16 +164,20 @@ export function comeUp(step: Step, kid: Kid, slots: number): void {
   const settings = settingsOfKid(state, kid)
   kid.fullAt = settings.inTurn ? 1 : slots
   kid.patience = patienceWith(settings, slots, kid.takesPings)
-  state.pool.everUp = true
-  noteUp(state.pool.budget)
   // If the kid was told to leave before it was up, it goes on leaving.
   if (kid.stage === 'pending') {
     kid.deadline = Number.POSITIVE_INFINITY
     enter(step, kid, 'up')
-    kid.upAt = step.now
+    kid.upAt = now
     kid.lastIdle = ++state.numbers.lastIdle
   }
+  for (const worker of workersOf(state, kid)) {
+    if (worker.stage === 'pending' && worker.readySlots > 0) comeUp(step, worker, worker.readySlots)
+  }
   effects.push({ type: 'up', kid: kid.number })
+  if (isWorker(kid)) return
+  state.pool.everUp = true
+  noteUp(state.pool.budget)
   noteKidUp(step, kid)
   takeOver(step, kid)
 }
@@ -219,6 +210,8 @@ function takeAnswer(
     newAttempt(listener, code === undefined || classOfAcceptError(code) === 'nothing')
     kid.emptyAnswers[order.listener] = 0
     kid.atFault = false
+    const leader = leaderOf(state, kid)
+    if (leader !== undefined) leader.atFault = false
     if (faults.rest > 0 && kid.number >= faults.newFrom) noteUp(faults)
     // These do not count for maxConnections, so that no kid is recycled in an overload.
     if (order.isForQueue) kid.parked += count

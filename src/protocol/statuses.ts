@@ -32,7 +32,6 @@ export type Status =
   | { type: 'client'; seq: number; text: string }
   | { type: 'reported'; count: number }
   | { type: 'pong' }
-  | { type: 'primary' }
   | { type: 'abandoned'; count: number }
   | { type: 'overload'; level: OverloadLevel }
   | { type: 'queues'; listener: number }
@@ -108,7 +107,6 @@ export function parseStatus(line: string): Status | string {
     return refuse(line, '"queues LISTENER"')
   }
   if (line === 'pong') return { type: 'pong' }
-  if (line === 'primary') return { type: 'primary' }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
   return refuse(line, 'a line of the protocol')
@@ -191,7 +189,6 @@ export function formatStatus(status: Status): string {
     case 'leaving':
       return formatText('leaving', status.reason)
     case 'pong':
-    case 'primary':
       return `${status.type}\n`
     case 'shutdown':
       return `shutdown ${status.graceful ? 'graceful' : 'now'}\n`

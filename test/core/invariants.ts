@@ -27,7 +27,7 @@ export function stateFaults(state: State): string[] {
   const indexes = new Set<number>()
   let held = 0
   for (const [number, kid] of state.kids) {
-    if (stays(kid) && !kid.isApart) indexes.add(kid.index)
+    if (stays(kid)) indexes.add(kid.index)
     held += kid.held + kid.parked + kid.detached
     expect(kid.number === number, () => `kid ${number} is entered under its own number`)
     for (const sentence of kidFaults(kid)) faults.push(`kid ${number} ${sentence}`)
@@ -102,7 +102,7 @@ export function kidFaults(kid: Kid): string[] {
 
 /** Kids that are there to stay: neither leaving nor about to be replaced. */
 export function permanentKids(state: State): number {
-  return [...state.kids.values()].filter((kid) => stays(kid) && !kid.isApart).length
+  return [...state.kids.values()].filter(stays).length
 }
 
 /** The earliest real deadline, computed once more. */
@@ -249,12 +249,12 @@ function placeFaults(
   after: State,
 ): string[] {
   const faults: string[] = []
-  const processes = [...after.kids.values()].filter(({ isApart }) => !isApart).length
+  const processes = after.kids.size
   if (effects.some(({ type }) => type === 'spawn') && processes > after.settings.maxKids) {
     faults.push('a kid has its successor beside it')
   }
   const leaves = effects.filter(({ type }) => type === 'leaving').length
-  const wasLeaving = [...before.kids.values()].some((kid) => isGoing(kid) && !kid.isApart)
+  const wasLeaving = [...before.kids.values()].some(isGoing)
   // Others may have kids too many, which nobody succeeds.
   const isFixed = after.settings.leastKids >= Math.max(permanentKids(before), permanentKids(after))
   if (isFixed && event.type === 'turn' && leaves > (wasLeaving ? 0 : 1)) {

@@ -45,8 +45,6 @@ export function isLawful(kid: Kid, status: Status): boolean {
       return isUp && status.listener < kid.emptyAnswers.length
     case 'label':
       return isUp && holds(status.seq) > 0
-    case 'primary':
-      return kid.isPrimary && (!isUp || kid.fullAt > 0)
     case 'leaving':
       return isReady && !kid.saidLeaving
     case 'shutdown':

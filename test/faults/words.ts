@@ -35,7 +35,7 @@ const forms = [
   ...['idle N', 'idle N next pings', 'accepted SEQ N', 'accepted SEQ 0', 'failed SEQ 0 CODE'],
   ...['done SEQ N', 'done 0 N', 'cut SEQ N', 'cut 0 N', 'skip SEQ N', 'park SEQ N', 'resume SEQ N'],
   ...['waiting N', 'waiting 0', 'label SEQ TEXT', 'detach SEQ N', 'ended N', 'detached 1 TEXT'],
-  ...['client SEQ TEXT', 'reported N', 'leaving TEXT', 'pong', 'primary'],
+  ...['client SEQ TEXT', 'reported N', 'leaving TEXT', 'pong'],
 ]
 
 /** A line about this order; `wrong` is how often each number in it is. */

@@ -30,7 +30,6 @@ const status: fc.Arbitrary<Status> = fc.oneof(
     { requiredKeys: ['type', 'slots'], noNullPrototype: true },
   ),
   record({ type: fc.constant('pong') }),
-  record({ type: fc.constant('primary') }),
   record({ type: fc.constant('accepted'), seq, count: least0 }),
   record({ type: fc.constant('failed'), seq, count: least0, code }),
   record({ type: fc.constantFrom('done', 'cut'), seq, count: least1 }),

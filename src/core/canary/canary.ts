@@ -12,6 +12,7 @@ import { addKid } from '../kids/stages.js'
 import type { State } from '../scoreboard.js'
 import type { CoreSettings } from '../settings.js'
 import { type Step, wake } from '../step.js'
+import { isForking, isWorker } from '../units/members.js'
 import { kidsOfCanary } from './canary-kids.js'
 import { type Canary, newCanary } from './canary-record.js'
 import { isServing, rebalance, updateShare } from './share.js'
@@ -70,12 +71,8 @@ function canCheck(
 export function needsCanaryKid(step: Step): boolean {
   const { canary } = step.state.generations
   if (!canary?.isBeside) return false
-  const kids = kidsOfCanary(step.state, canary)
-  if (kids.some(isCrashing)) return false
-  const staying = kids.filter(isStaying)
-  const lacksPrimary = hasPrimary(step.state, canary) && !staying.some((kid) => kid.isPrimary)
-  const isStarting = staying.some(({ stage }) => stage === 'pending')
-  if (isStarting || (staying.some((kid) => !kid.isApart) && !lacksPrimary)) return false
+  const kids = kidsOfCanary(step.state, canary).filter((kid) => !isWorker(kid))
+  if (kids.some(isCrashing) || kids.some(isStaying)) return false
   if (step.now >= canary.spawnAt) return true
   wake(step, canary.spawnAt)
   return false
@@ -91,24 +88,22 @@ export function needsOldKid({ generations }: State): boolean {
 
 /**
  * Programs give work that must happen once to index 0 or to `cluster.isPrimary`. A long canary is
- * neither, unless the program forks: then its other kids need a primary of their own release.
+ * neither, unless the program forks: then the canary is a whole unit.
  */
-function hasPrimary({ generations }: State, { settings, durationMs }: Canary): boolean {
-  return settings.startsAlone && (durationMs === 0 || generations.forking === generations.current)
+function hasPrimary(state: State, { settings, durationMs }: Canary): boolean {
+  return settings.startsAlone && (durationMs === 0 || isForking(state))
 }
 
 /** Adds the kid that `needsCanaryKid` has asked for. */
 export function addCanaryKid(step: Step, canary: Canary): Kid {
   const { state } = step
   const { generation, settings, durationMs } = canary
-  const isPrimary =
-    hasPrimary(state, canary) &&
-    !kidsOfCanary(state, canary).some((kid) => kid.isPrimary && isStaying(kid))
+  const isPrimary = hasPrimary(state, canary)
   // A short canary becomes the first kid of its generation. A long one stays clear of the pool.
   const poolSize = Math.max(state.settings.maxKids, settings.maxKids)
   const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary)
   const index = durationMs === 0 ? 0 : lowestFreeIndex(poolKids, poolSize)
-  const kid = addKid(step, { index, generation, settings, role: { isPrimary, isApart: false } })
+  const kid = addKid(step, { index, generation, settings, isPrimary })
   kid.isCanary = true
   return kid
 }
@@ -117,9 +112,9 @@ export function addCanaryKid(step: Step, canary: Canary): Kid {
 export function noteKidUp(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { canary } = state.generations
-  if (canary?.generation !== kid.generation || kid.isApart || kid.stage !== 'up') return
+  if (canary?.generation !== kid.generation || kid.stage !== 'up') return
   for (const other of kidsOfCanary(state, canary)) {
-    const isRecycled = other.isCanary && other !== kid && other.outgoing !== ''
+    const isRecycled = other.isCanary && other !== kid && other.outgoing !== '' && !isWorker(other)
     if (isRecycled && !isGoing(other)) tellToLeave(step, other, other.outgoing)
   }
   canary.shareFrom = { fresh: canary.fresh.requests, old: canary.old.requests }
@@ -143,7 +138,7 @@ export function noteKidGone(step: Step, kid: Kid): void {
     canary.attempt = undefined
     canary.pingedAt = undefined
     if (canary.fresh.crashes >= minCrashes) canary.spawnAt = step.now + firstRest
-  } else if (canary.isBeside) {
+  } else if (canary.isBeside && !isWorker(kid)) {
     dropCanary(step, canary, 'its release does not start')
     step.effects.push({ type: 'reloadFailed', generation: canary.generation, kid: kid.number })
   }
@@ -233,10 +228,10 @@ function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean
   canary.pingedAt ??= step.now
   const { pingedAt } = canary
   const silent = kids.filter((kid) => {
-    const { stage, takesPings, patience, inspectedAt } = kid
+    const { takesPings, patience, inspectedAt } = kid
     // Nothing would end the wait for a kid that may block as long as it likes.
     const hasLimit = !patience.mayHang && Number.isFinite(patience.hang)
-    const canAnswer = stage === 'up' && takesPings && inspectedAt === undefined
+    const canAnswer = isServing(kid) && takesPings && inspectedAt === undefined
     return hasLimit && canAnswer && kid.upAt <= pingedAt && kid.answeredPing < pingedAt
   })
   for (const kid of silent) ping(step, kid)

@@ -5,6 +5,7 @@ import { mayNotify } from '../notices.js'
 import type { KidNumber } from '../numbers.js'
 import type { State } from '../scoreboard.js'
 import type { Step } from '../step.js'
+import { canServe } from '../units/members.js'
 import { kidsOfCanary } from './canary-kids.js'
 import type { Canary } from './canary-record.js'
 
@@ -18,8 +19,8 @@ import type { Canary } from './canary-record.js'
  */
 
 /** Whether a kid takes clients. */
-export function isServing({ stage, isApart }: Kid): boolean {
-  return stage === 'up' && !isApart
+export function isServing(kid: Kid): boolean {
+  return kid.stage === 'up' && canServe(kid)
 }
 
 function countOldKids({ kids }: State, { generation }: Canary): number {

@@ -6,7 +6,8 @@ import { mostAtOnce } from '../pool/pace.js'
 import { succeedsInPlace } from '../pool/places.js'
 import type { Reload, State } from '../scoreboard.js'
 import type { CoreSettings } from '../settings.js'
-import type { Step } from '../step.js'
+import { census, type Step } from '../step.js'
+import { isWorker, noteForking } from '../units/members.js'
 import { stays } from './indexes.js'
 import type { Kid } from './kid-record.js'
 import { isGoing } from './kid-states.js'
@@ -31,8 +32,8 @@ export function beginReload(step: Step, settings: CoreSettings): void {
 /** Makes a generation the current one, and marks the kids of the pool for replacement. */
 function beginGeneration(step: Step, generation: number, settings: CoreSettings): Reload {
   const { state, now } = step
-  const pool = [...state.kids.values()].filter((kid) => !kid.isCanary)
-  const old = pool.filter((kid) => !isGoing(kid) && !kid.isApart).length
+  const pool = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
+  const old = pool.filter((kid) => !isGoing(kid)).length
   // At least one, even if kids start on demand: a kid must show that the new handler loads.
   state.pool.firstKids = Math.min(settings.maxKids, Math.max(1, settings.startKids, old))
   const reload: Reload = {
@@ -59,16 +60,17 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
 
 /** A canary has passed beside the old kids. Begins the reload proper, with its kids in the pool. */
 export function adoptCanary(step: Step, { generation, settings, durationMs }: Canary): void {
-  const { kids, pool, generations } = step.state
+  const { kids, pool } = step.state
   beginGeneration(step, generation, settings).up = true
   const adopted = [...kids.values()].filter((kid) => kid.generation === generation)
   for (const kid of adopted) {
     kid.isCanary = false
-    if (kid.isApart) generations.forking = generation
+    if (isWorker(kid)) continue
     // The index of a long canary has no place in the pool, so its kid is replaced like an old one.
     if (durationMs > 0) replaceSoon(kid, 'reload')
-    else if (stays(kid) && !kid.isApart) pool.firstKids--
+    else if (stays(kid)) pool.firstKids--
   }
+  if (adopted.some(({ unit }) => unit !== undefined)) noteForking(step.state)
   for (const kid of adopted) if (stays(kid) && kid.stage === 'up') takeOver(step, kid)
 }
 
@@ -108,29 +110,42 @@ export function takeOver(step: Step, successor: Kid): void {
     }
   }
   if (successor.outgoing === '') {
-    // The old primary that only looks after the others has nothing more to do.
-    for (const kid of successor.isPrimary ? step.state.kids.values() : []) {
-      if (kid.isApart && kid.outgoing !== '' && !kid.isCanary) letGo(step, kid)
-    }
+    if (successor.unit !== undefined) letAllGo(step)
     // In its place, an old one has gone already.
-    if (!successor.isApart && !succeedsInPlace(step.state.settings)) letOneGo(step)
+    else if (!succeedsInPlace(step.state.settings)) letOneGo(step)
   }
   endReload(step)
 }
 
 /** Lets one outgoing kid leave: the one that holds least, and among those the oldest. */
 export function letOneGo(step: Step): void {
-  const { kids, generations } = step.state
-  const isHeld = holdsOldKids(step)
-  const mayGo = (kid: Kid) =>
-    !kid.isCanary && !kid.isApart && !(isHeld && kid.generation !== generations.current)
-  const outgoing = [...kids.values()].filter(
-    (kid) => kid.outgoing !== '' && !isOnItsLast(kid) && !isGoing(kid) && mayGo(kid),
-  )
+  const outgoing = replaceableKids(step)
   // A promoted canary runs the new release already, so it goes last.
   const rank = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
   const [first] = outgoing.sort((a, b) => rank(a) - rank(b) || compareLoad(a, b))
   if (first !== undefined) letGo(step, first)
+}
+
+/** A unit is up, and takes the place of a whole pool. */
+export function letAllGo(step: Step): void {
+  for (const kid of replaceableKids(step)) letGo(step, kid)
+}
+
+/** The outgoing kids that may leave now. */
+function replaceableKids(step: Step): Kid[] {
+  const { kids, generations, pool, settings } = step.state
+  const isHeld = holdsOldKids(step)
+  // A unit leaves as a whole, so it stays until all the kids that replace it are up.
+  const mayUnitGo = () =>
+    succeedsInPlace(settings) || (pool.firstKids === 0 && census(step).kept.pending === 0)
+  const mayGo = (kid: Kid) =>
+    !kid.isCanary &&
+    !isWorker(kid) &&
+    !(isHeld && kid.generation !== generations.current) &&
+    (kid.unit === undefined || mayUnitGo())
+  return [...kids.values()].filter(
+    (kid) => kid.outgoing !== '' && !isOnItsLast(kid) && !isGoing(kid) && mayGo(kid),
+  )
 }
 
 function isPromotedCanary({ generations }: State, { generation, outgoing }: Kid): boolean {

@@ -3,9 +3,11 @@
 import type { Status } from '../../protocol/statuses.js'
 import type { State } from '../scoreboard.js'
 import type { Step } from '../step.js'
+import { canServe, leaderOf } from '../units/members.js'
 import { standStill } from './clock.js'
 import type { Kid, Ping } from './kid-record.js'
 import { killKid } from './leaving.js'
+import { replaceSoon } from './recycling.js'
 
 /** How often the parent looks at its kids, in milliseconds: with each event `awake`. */
 const lookEvery = 1_000
@@ -87,13 +89,27 @@ function mayPing({ overload }: State, { takesPings, tellsClients, held, patience
   return tellsClients && held > 0 && !patience.mayHang && overload.announced !== undefined
 }
 
+function replaceUnit(step: Step, primary: Kid, reason: string): void {
+  replaceSoon(primary, reason)
+  step.census = undefined
+  step.effects.push({ type: 'again' })
+}
+
 function judge(step: Step, kid: Kid): void {
   const { ping, patience } = kid
   if (ping === undefined) return
   const stood = step.now - ping.since
-  if (stood >= patience.hang && !patience.mayHang) {
-    killKid(step, kid, 'hangs', `its event loop has not turned for ${Math.round(stood)} ms`)
-    return
+  // No client waits for a process that listens nowhere. It may be there to compute.
+  const mayHang = patience.mayHang || (!canServe(kid) && !step.state.settings.hangGiven)
+  if (stood >= patience.hang && !mayHang) {
+    const leader = leaderOf(step.state, kid)
+    if (leader?.unit !== undefined) replaceUnit(step, leader, `kid ${kid.number} hangs`)
+    if (kid.unit === undefined) {
+      killKid(step, kid, 'hangs', `its event loop has not turned for ${Math.round(stood)} ms`)
+      return
+    }
+    // The workers would die with their primary, so they drain first.
+    kid.unit.isHung = true
   }
   if (stood >= blockedAfter && !ping.isLate) {
     ping.isLate = true

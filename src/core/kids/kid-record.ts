@@ -4,6 +4,7 @@ import type { OverloadLevel } from '../../protocol/statuses.js'
 import type { KillReason } from '../events.js'
 import type { KidNumber, ListenerNumber } from '../numbers.js'
 import type { CoreSettings } from '../settings.js'
+import type { Unit } from '../units/unit-record.js'
 import { limitOf } from './jitter.js'
 import { patienceWith } from './patience.js'
 
@@ -68,7 +69,7 @@ export function newKid(
   generation: number,
   settings: CoreSettings,
   now: number,
-  { isPrimary, isApart } = { isPrimary: false, isApart: false },
+  isPrimary = false,
 ) {
   const { maxConnections, maxConnectionsJitter, maxAge, commanded, readyTimeout } = settings
   const listeners = settings.depthKnown.length
@@ -81,8 +82,10 @@ export function newKid(
     generation,
     /** Whether its program is the primary of the cluster that all kids seem to be: see primary.ts. */
     isPrimary,
-    /** It only looks after the others: it serves nobody, and does not count in the pool. */
-    isApart,
+    /** Set once its program has forked: see units.ts. */
+    unit: undefined as Unit | undefined,
+    /** The kid whose program has forked this one. A worker does not count in the pool. */
+    workerOf: undefined as KidNumber | undefined,
     /** It tries a new release beside the pool, and does not count in it: see canary.ts. */
     isCanary: false,
     /** Its end is intended, and says nothing about its release. */

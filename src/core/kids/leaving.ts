@@ -5,6 +5,7 @@ import { endOrder, unansweredBy } from '../orders/orders.js'
 import { succeedsInPlace } from '../pool/places.js'
 import { listenerOf, type State } from '../scoreboard.js'
 import type { Step } from '../step.js'
+import { isWorker, workersOf } from '../units/members.js'
 import type { Kid } from './kid-record.js'
 import { isGoing } from './kid-states.js'
 import { firstRest, noteEarlyDeath, noteFault } from './restart-budget.js'
@@ -21,6 +22,9 @@ const faults: ReadonlySet<KillReason> = new Set([
 
 /** How long, in milliseconds, a kid that is not up may take to leave if its end is awaited. While its handler loads, it hears nothing. */
 const startingTimeout = 1_000
+
+/** How long a program may clean up after it has failed to start. */
+const cleanupTimeoutMs = 5_000
 
 /** How long, in milliseconds, a kid may take if it is to drop its connections, before it is killed. */
 export const quickTimeout = 1_000
@@ -40,11 +44,18 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
   step.effects.push({ type: 'kill', kid: kid.number, reason, detail })
 }
 
-/** Marks a kid as leaving. It gets no more orders, and is killed if it stays longer than `timeout` milliseconds. */
+/**
+ * Marks a kid as leaving, with its workers. It gets no more orders, and is killed if it stays longer
+ * than `timeout` milliseconds.
+ */
 export function partWith(step: Step, kid: Kid, timeout: number, overdue: KillReason): void {
   if (kid.stage !== 'leaving') {
     enter(step, kid, 'leaving')
     kid.deadline = Number.POSITIVE_INFINITY
+  }
+  for (const worker of workersOf(step.state, kid)) {
+    tellToLeave(step, worker)
+    if (worker.stage === 'leaving') partWith(step, worker, timeout, overdue)
   }
   const deadline = Math.min(step.now + timeout, step.state.ending.stopBy)
   if (deadline >= kid.deadline) return
@@ -62,6 +73,17 @@ export function tellToLeave(step: Step, kid: Kid, reason?: string): void {
   step.effects.push({ type: 'leave', kid: kid.number })
 }
 
+/** Asks a program to end that has failed to start. It stays pending, so its end counts as a failure. */
+export function askToEnd(step: Step, kid: Kid): void {
+  kid.wasAsked = true
+  kid.deadline = step.now + cleanupTimeoutMs
+  step.effects.push({ type: 'leave', kid: kid.number })
+  for (const worker of workersOf(step.state, kid)) {
+    tellToLeave(step, worker)
+    if (worker.stage === 'leaving') partWith(step, worker, cleanupTimeoutMs, 'stop timeout')
+  }
+}
+
 /** Marks a kid as leaving that finishes what it has. A stop has its own end. */
 export function finishSoon(step: Step, kid: Kid): void {
   const { phase, settings } = step.state
@@ -73,12 +95,14 @@ export function finishSoon(step: Step, kid: Kid): void {
 export function tellToQuit(step: Step, kid: Kid): void {
   if (kid.stage === 'killed') return
   partWith(step, kid, quickTimeout, 'quick stop')
-  step.effects.push({ type: 'quit', kid: kid.number })
+  // The signals of a worker belong to the program. Its primary interrupts it, as Control-C would.
+  if (!isWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
 }
 
 /** The kid that has been leaving longest, if it has had as much time as in a stop. */
 export function oldestLeaving({ kids, settings }: State, now: number): Kid | undefined {
   return [...kids.values()]
+    .filter((kid) => !isWorker(kid))
     .filter(({ stage, since }) => stage === 'leaving' && since + settings.stopTimeout <= now)
     .sort((a, b) => a.since - b.since)[0]
 }
@@ -129,10 +153,11 @@ export function buryKid(step: Step, kid: Kid): void {
     effects.push({ type: 'lost', kid: kid.number, lost, idle, unanswered, label })
   }
   state.kids.delete(kid.number)
+  for (const worker of workersOf(state, kid)) tellToLeave(step, worker)
   effects.push({ type: 'gone', kid: kid.number, early })
   // If the generation was given up, the death says nothing about the present one.
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
-  if (!early && !kid.atFault) return
+  if (isWorker(kid) || (!early && !kid.atFault)) return
   // A reload in its place has left nobody who serves, so each next second may be the one in which the app starts again.
   const longest = succeedsInPlace(state.settings) && state.kids.size === 0 ? firstRest : undefined
   const rest = early

@@ -6,7 +6,7 @@ import type { CoreSettings } from '../settings.js'
 import type { Step } from '../step.js'
 import { lowestFreeIndex } from './indexes.js'
 import { type Kid, type KidStage, newKid } from './kid-record.js'
-import { roleOfNext } from './primary.js'
+import { needsPrimary } from './primary.js'
 
 /** What can follow each stage. At any time a kid can be dead. */
 export const nextStages: Record<KidStage, readonly KidStage[]> = {
@@ -21,7 +21,7 @@ interface KidPlan {
   readonly index: number
   readonly generation: number
   readonly settings: CoreSettings
-  readonly role: Pick<Kid, 'isPrimary' | 'isApart'>
+  readonly isPrimary: boolean
 }
 
 function nextOfPool(state: State): KidPlan {
@@ -29,16 +29,16 @@ function nextOfPool(state: State): KidPlan {
     index: lowestFreeIndex(state.kids.values()),
     generation: state.generations.current,
     settings: state.settings,
-    role: roleOfNext(state),
+    isPrimary: needsPrimary(state),
   }
 }
 
 /** Adds a kid that is about to be spawned. By default it is the next one of the pool. */
 export function addKid(step: Step, plan: KidPlan = nextOfPool(step.state)): Kid {
   const { state, now } = step
-  const { index, generation, settings, role } = plan
+  const { index, generation, settings, isPrimary } = plan
   const number = state.numbers.nextKid++
-  const kid = newKid(number, index, generation, settings, now, role)
+  const kid = newKid(number, index, generation, settings, now, isPrimary)
   state.kids.set(kid.number, kid)
   state.counters.spawns++
   state.pool.lastSpawn = now

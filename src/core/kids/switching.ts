@@ -2,6 +2,7 @@
 
 import { comeUp } from '../statuses.js'
 import { type Step, wake } from '../step.js'
+import { isWorker } from '../units/members.js'
 import { endReload, letGo } from './generations.js'
 import { endParked } from './keeping.js'
 
@@ -18,9 +19,9 @@ export function switchOver(step: Step): void {
   const { reload, current } = generations
   if (settings.reloadStep !== 'all' || reload === undefined || reload.up) return
   const fresh = [...state.kids.values()].filter(
-    ({ generation, stage }) => generation === current && stage === 'pending',
+    (kid) => kid.generation === current && kid.stage === 'pending' && !isWorker(kid),
   )
-  const ready = fresh.filter(({ readySlots }) => readySlots > 0)
+  const ready = fresh.filter(({ readySlots, unit }) => readySlots > 0 && unit?.hasStarted !== false)
   if (reload.switchAt === undefined) {
     if (pool.firstKids > 0 || ready.length === 0 || ready.length < fresh.length) return
     const old = [...state.kids.values()].filter(({ stage }) => stage === 'up')
@@ -37,10 +38,7 @@ export function switchOver(step: Step): void {
     return
   }
   reload.up = true
-  for (const kid of ready) {
-    comeUp(step, kid, kid.readySlots)
-    if (kid.isApart) kid.fullAt = 0
-  }
+  for (const kid of ready) comeUp(step, kid, kid.readySlots)
   for (const kid of state.kids.values()) {
     if (kid.outgoing === 'reload') letGo(step, kid)
     if (kid.generation === current || kid.stage !== 'leaving' || kid.parked === 0) continue

@@ -100,7 +100,7 @@ export function switchQueueOrder(step: Step): void {
 }
 
 function queuesAt(kid: Kid, listener: ListenerNumber): boolean {
-  const takesOrders = kid.stage === 'up' && !kid.isApart && kid.lifoSentFor !== undefined
+  const takesOrders = kid.stage === 'up' && kid.lifoSentFor !== undefined
   return takesOrders && kid.queuesAt.includes(listener) && listensAt(kid, listener)
 }
 

@@ -6,6 +6,7 @@ import { isGoing, stateOf } from '../kids/kid-states.js'
 import type { ListenerNumber } from '../numbers.js'
 import { hasClosedAll, kidOf, listenerOf } from '../scoreboard.js'
 import { census, type Step, wake } from '../step.js'
+import { isWorker, leaderOf } from '../units/members.js'
 import { type ListenerState, newListenerState } from './listener-record.js'
 import { unwatch } from './resting.js'
 
@@ -36,16 +37,19 @@ export function onListens(step: Step, event: Extract<Event, { type: 'listens' }>
   const { state, now } = step
   const kid = kidOf(state, event.kid)
   const listener = listenerOf(state, event.listener)
+  const unit = leaderOf(state, kid)?.unit
   if (event.on) {
     kid.listensAt?.add(listener.number)
     listener.closedBy = undefined
+    if (unit?.hasStarted === false) unit.listenedAt = now
     if (kid.stage === 'up') listener.lateByMs = now - kid.upAt
     return
   }
   kid.listensAt?.delete(listener.number)
   // A program that ends closes its servers. Others will serve there.
-  if (isGoing(kid) || state.phase !== 'running') return
-  listener.closedBy = { kid: kid.number, at: now }
+  if (isGoing(kid) || state.phase !== 'running' || !state.settings.programsListen) return
+  if (unit !== undefined && isWorker(kid)) unit.vacatedAt = now
+  else listener.closedBy = { kid: kid.number, at: now }
   // Many programs probe a port at startup, and then need it to be free.
   const isProbe = kid.stage === 'pending' && !state.pool.everUp
   const isServed = [...state.kids.values()].some((each) => listensAt(each, listener.number))
@@ -74,14 +78,17 @@ function shutTime(kids: readonly Kid[], listener: ListenerState): number {
   const closer = kids.find(({ number }) => number === closedBy?.kid)
   if (closedBy !== undefined && closer?.stage === 'up') {
     // A program that has closed all its servers is about to exit, or its kid to be replaced.
-    const keepsRunning = closer.isApart || closer.listensAt?.size !== 0
+    const keepsRunning = closer.unit !== undefined || closer.listensAt?.size !== 0
     return keepsRunning ? closedBy.at + graceMs : Number.POSITIVE_INFINITY
   }
   if (kids.length === 0 || kids.some(({ stage }) => stage === 'pending')) {
     return Number.POSITIVE_INFINITY
   }
   const upAt = kids.map((kid) => kid.upAt)
-  return Math.max(Math.max(...upAt) + graceMs, Math.min(...upAt) + portWaitMs(listener))
+  // A primary may fork a replacement for the worker that has served there.
+  const vacatedAt = kids.map(({ unit }) => unit?.vacatedAt ?? Number.NEGATIVE_INFINITY)
+  const since = Math.max(Math.min(...upAt), ...vacatedAt)
+  return Math.max(Math.max(...upAt) + graceMs, since + portWaitMs(listener))
 }
 
 function shut(step: Step, listener: ListenerState): void {
@@ -99,7 +106,7 @@ function shut(step: Step, listener: ListenerState): void {
 export function hasAnyAt(step: Step, listener: ListenerNumber): boolean {
   const { idle, stretching } = census(step)
   if (idle + stretching === 0) return false
-  if (!step.state.settings.programsListen) return true
+  if (!step.state.settings.programsListen && !step.state.hasUnits) return true
   return [...step.state.kids.values()].some((kid) => {
     const state = stateOf(kid)
     return (state === 'idle' || (state === 'busy' && kid.stretches)) && listensAt(kid, listener)

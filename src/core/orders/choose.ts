@@ -40,7 +40,7 @@ export function shareOut(
   leastKids: number,
   mostKids: number,
 ): Share[] {
-  const { kids, settings } = step.state
+  const { kids } = step.state
   const { number, attempt } = listener
   const wanted = Math.min(mostKids, Math.max(waiting, leastKids))
   if (wanted <= 0) return []
@@ -48,7 +48,7 @@ export function shareOut(
   const full: Kid[] = []
   for (const kid of kids.values()) {
     if (kid.emptyAttempt[number] === attempt) continue
-    if (settings.programsListen && !listensAt(kid, number)) continue
+    if (!listensAt(kid, number)) continue
     const state = stateOf(kid)
     if (state === 'idle') idle.push(kid)
     else if (state === 'busy' && kid.stretches) full.push(kid)

@@ -3,6 +3,7 @@
 import { isOnItsLast, replaceSoon } from '../kids/recycling.js'
 import type { State } from '../scoreboard.js'
 import type { Step } from '../step.js'
+import { canServe } from '../units/members.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -29,7 +30,7 @@ export function isFrozen({ pool, generations, kids }: State): boolean {
   // Kids are in the order of their numbers.
   for (const kid of kids.values()) {
     if (kid.number >= pool.frozenBefore) break
-    if (kid.stage === 'up' && !kid.isApart) return true
+    if (kid.stage === 'up' && canServe(kid)) return true
   }
   return false
 }

@@ -2,6 +2,7 @@
 
 import type { CoreSettings } from '../settings.js'
 import { census, type Step } from '../step.js'
+import { isForking, isInUnit } from '../units/members.js'
 import { needOf } from './pool.js'
 
 /** Whether no successor may run beside the kid that it replaces. */
@@ -13,7 +14,10 @@ export function succeedsInPlace({ reloadStep }: Pick<CoreSettings, 'reloadStep'>
 export function hasPlace(step: Step, unserved: number): boolean {
   const { settings, pool, kids, generations } = step.state
   const { kept, staying, pending, idle } = census(step)
-  const all = [...kids.values()].filter((kid) => !kid.isApart && !kid.isCanary)
+  const all = [...kids.values()].filter((kid) => !kid.isCanary)
+  // A unit has the place of the whole pool.
+  if (all.some(isInUnit)) return false
+  if (isForking(step.state)) return all.length === 0
   const old = all.filter(({ generation }) => generation !== generations.current)
   const processes = {
     ...kept,

@@ -16,6 +16,7 @@ import { type State, wantsDepth } from '../scoreboard.js'
 import type { CoreSettings } from '../settings.js'
 import { census, type Step, wake } from '../step.js'
 import { giveUp } from '../stopping.js'
+import { isForking } from '../units/members.js'
 import { isFrozen } from './freeze.js'
 import { moreKidsNow, mostKids } from './memory.js'
 import { hasTriedAll, mustWait } from './pace.js'
@@ -132,6 +133,7 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   }
   if (isNewSecond) shrink(step, kept)
   if (need === 'look' || census(step).hasOutgoing) wake(step, rhythm.ends)
+  if (isForking(state)) return false
   if (settings.minSpare === 0 && kept.idle > 0 && kept.staying > settings.leastKids) {
     wake(step, Math.max(rhythm.ends, kept.idleSince + settings.idleTimeout))
   }
@@ -154,8 +156,7 @@ function awaitsSuccessor(step: Step): boolean {
 /** Lets an old kid go, so that its successor may start: one at a time, and the next when that successor is up. */
 function makePlace(step: Step): void {
   const { staying, kept } = census(step)
-  const processes = [...step.state.kids.values()].filter(({ isApart }) => !isApart)
-  if (processes.length === staying && kept.pending === 0) letOneGo(step)
+  if (step.state.kids.size === staying && kept.pending === 0) letOneGo(step)
 }
 
 /**
@@ -193,10 +194,8 @@ function spawn(step: Step, unserved: number): boolean {
     wake(step, now < gapEnds ? gapEnds : rhythm.ends)
     return false
   }
-  const { number, index, generation, isPrimary, isApart } = addKid(step)
-  if (isApart) {
-    // It comes on top of those that the pool needs.
-  } else if (pool.firstKids > 0) pool.firstKids--
+  const { number, index, generation, isPrimary } = addKid(step)
+  if (pool.firstKids > 0) pool.firstKids--
   else if (rhythm.left > 0) rhythm.left--
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary })
   wake(step, rhythm.ends)
@@ -220,9 +219,12 @@ function spawnCanary(step: Step): boolean {
 
 /** What the pool needs; `patience`: a kid, but a reload must not start it yet. */
 function needNow(step: Step, unserved: number): ReturnType<typeof needOf> | 'patience' {
-  const { settings, pool, generations } = step.state
-  // Its program looks after the others, however many there are.
-  if (generations.forking === generations.current && !census(step).hasPrimary) return 'kid'
+  const { settings, pool } = step.state
+  if (isForking(step.state)) {
+    // The pool is one unit, and the program decides how many workers that has.
+    if (census(step).kept.staying > 0) return 'nothing'
+    return mustWait(step, unserved) ? 'patience' : 'kid'
+  }
   if (needsOldKid(step.state) && census(step).kept.staying === 0) return 'kid'
   const demand = { unserved, first: pool.firstKids }
   const most = pool.memory && mostKids(settings, pool.memory)
@@ -237,6 +239,7 @@ function shrink(step: Step, kept: KeptKids): void {
     letOneGo(step)
     endReload(step)
   }
+  if (isForking(step.state)) return
   if (step.state.isNewestFirst || (needsOldKid(step.state) && kept.staying === 1)) return
   if (wantsFewer(settings, kept, pool.lull, step.now - kept.idleSince)) {
     const kid = coldest(step.state)
@@ -260,8 +263,7 @@ function shrink(step: Step, kept: KeptKids): void {
  * the kid with index 0, if the pool keeps one, or one that is blocked, which would have to hurry.
  */
 function coldest({ kids, settings }: State): Kid | undefined {
-  const mayGo = (kid: Kid) =>
-    stays(kid) && kid.stage !== 'pending' && !isBlocked(kid) && !kid.isApart
+  const mayGo = (kid: Kid) => stays(kid) && kid.stage !== 'pending' && !isBlocked(kid)
   const isKept = ({ index }: Kid) => index === 0 && keepsZero(settings)
   return [...kids.values()]
     .filter((kid) => mayGo(kid) && !isKept(kid))

@@ -30,7 +30,7 @@ export class EndedConnections {
       default:
         // biome-ignore format: these end nothing
         status.type satisfies 'idle' | 'accepted' | 'failed' | 'waiting' | 'leaving' | 'shutdown' | 'label' | 'detach'
-          | 'ended' | 'detached' | 'client' | 'reported' | 'pong' | 'primary' | 'abandoned' | 'overload' | 'queues' | 'queued'
+          | 'ended' | 'detached' | 'client' | 'reported' | 'pong' | 'abandoned' | 'overload' | 'queues' | 'queued'
     }
   }
 

@@ -1,0 +1,40 @@
+/** Tells the processes of units from other kids. */
+
+import type { Kid } from '../kids/kid-record.js'
+import type { State } from '../scoreboard.js'
+
+export function isWorker(kid: Kid): boolean {
+  return kid.workerOf !== undefined
+}
+
+export function isInUnit(kid: Kid): boolean {
+  return kid.unit !== undefined || kid.workerOf !== undefined
+}
+
+/** False for a process of a unit that listens nowhere, as most primaries and job workers. */
+export function canServe(kid: Kid): boolean {
+  return !isInUnit(kid) || kid.listensAt?.size !== 0
+}
+
+/** The workers of a primary. Other kids have none. */
+export function workersOf({ kids }: State, primary: Kid): Kid[] {
+  if (primary.unit === undefined) return []
+  return [...kids.values()].filter(({ workerOf }) => workerOf === primary.number)
+}
+
+/** The primary of a worker, unless it has ended. For any other kid, that kid itself. */
+export function leaderOf({ kids }: State, kid: Kid): Kid | undefined {
+  return kid.workerOf === undefined ? kid : kids.get(kid.workerOf)
+}
+
+/** Whether the program of the current generation forks. Then the pool is one unit. */
+export function isForking({ generations }: State): boolean {
+  return generations.forking.includes(generations.current)
+}
+
+/** Records that the current generation forks. The one before may become current again. */
+export function noteForking({ generations, pool }: State): void {
+  const { forking, current, reload } = generations
+  generations.forking = [...forking.filter((generation) => generation === reload?.from), current]
+  pool.firstKids = 0
+}

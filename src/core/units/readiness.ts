@@ -1,0 +1,56 @@
+/** Decides when a unit that is starting counts as up. Pure. */
+
+import { type Kid, listensAt } from '../kids/kid-record.js'
+import { isGoing } from '../kids/kid-states.js'
+import { minPortWaitMs } from '../listeners/program-places.js'
+import type { State } from '../scoreboard.js'
+import { canServe, leaderOf, workersOf } from './members.js'
+import type { Unit } from './unit-record.js'
+
+/** How long to wait for another `listen()` or fork when every worker listens. */
+const quietMs = 100
+/** The same if some workers do not listen. They may never do so, or be about to crash. */
+const settleMs = 1_000
+/** How long to wait for a missing port while no worker listens at all: they may just be slow. */
+const slowWorkersMs = 30_000
+
+/** The time at which the unit is up if nothing else happens; Infinity if it needs more. */
+export function upTimeOf(state: State, primary: Kid, unit: Unit): number {
+  const { rules, listenedAt, loadedAt, saidReady } = unit
+  const workers = workersOf(state, primary).filter((worker) => !isGoing(worker))
+  // If it is the workers that send 'ready', each of them does so for itself.
+  const isEachAwaited = rules.awaitsReady && !saidReady.includes(primary.number)
+  const serving = workers.filter(
+    (worker) =>
+      canServe(worker) &&
+      worker.readySlots > 0 &&
+      (!isEachAwaited || saidReady.includes(worker.number)),
+  )
+  const hasSpoken = primary.readySlots > 0 && (!rules.awaitsReady || saidReady.length > 0)
+  const listens = !rules.hasClients || [primary, ...workers].some(canServe)
+  if (!hasSpoken || !listens) return Number.POSITIVE_INFINITY
+
+  const old = [...state.kids.values()].filter(
+    (kid) => kid.stage === 'up' && leaderOf(state, kid) !== primary,
+  )
+  // After an upgrade the old kids are unknown, but the listeners that they served are open.
+  const lacksPort = state.listeners.some(
+    ({ number, open }) =>
+      open &&
+      (old.length > 0
+        ? old.some((kid) => listensAt(kid, number))
+        : state.settings.programsListen) &&
+      ![primary, ...serving].some((kid) => listensAt(kid, number)),
+  )
+  const oldWorkers = Math.max(0, ...old.map((kid) => workersOf(state, kid).filter(canServe).length))
+  const isLoading = workers.some(({ readySlots }) => readySlots === 0)
+
+  const areAllSlow = lacksPort && workers.length > 0 && !workers.some(canServe)
+  const oldStartupMs = Math.max(0, ...old.map((kid) => kid.unit?.startupMs ?? 0))
+  const maxWaitMs = (areAllSlow ? slowWorkersMs : minPortWaitMs) + oldStartupMs
+  // A release that drops a port or a worker must still be up within `readyTimeout`.
+  const latest = listenedAt + Math.min(maxWaitMs, (primary.deadline - listenedAt) / 2)
+  if (lacksPort || isLoading || serving.length < oldWorkers) return latest
+  const waitMs = serving.length === workers.length ? quietMs : settleMs
+  return Math.min(latest, Math.max(listenedAt, loadedAt) + waitMs)
+}

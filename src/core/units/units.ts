@@ -1,0 +1,168 @@
+/** Supervises a primary of node:cluster and the workers that it forks, as one unit. */
+
+import { settingsOfKid } from '../canary/canary-kids.js'
+import type { Event } from '../events.js'
+import { endReload, letAllGo } from '../kids/generations.js'
+import { stays } from '../kids/indexes.js'
+import type { Kid } from '../kids/kid-record.js'
+import { isGoing } from '../kids/kid-states.js'
+import { askToEnd, killKid, tellToLeave } from '../kids/leaving.js'
+import { isOnItsLast, replaceSoon } from '../kids/recycling.js'
+import { addKid } from '../kids/stages.js'
+import { kidOf, type State } from '../scoreboard.js'
+import { comeUp } from '../statuses.js'
+import { type Step, wake } from '../step.js'
+import { canServe, leaderOf, noteForking, workersOf } from './members.js'
+import { upTimeOf } from './readiness.js'
+import { newUnit, type StartRules, type Unit } from './unit-record.js'
+
+/*
+ * Workers are kids: each has a record and its own pipes, and takes orders. But the program decides
+ * how many there are and when they end. So the pool counts only the primary, and whatever would
+ * replace one process replaces the whole unit. A unit comes up as a whole, and leaves as a whole
+ * (`partWith` in leaving.ts).
+ */
+
+const never = Number.POSITIVE_INFINITY
+
+/** How long the primary may take to fork a replacement for a worker that has crashed. */
+const reforkTimeoutMs = 5_000
+/** If nobody else serves, a start survives this many crashes for each worker, as under `node`. */
+const maxStartCrashes = 3
+
+/** A program calls `cluster.fork()`. Adds the record of its worker. */
+export function onFork(step: Step, event: Extract<Event, { type: 'fork' }>): void {
+  const { state, effects } = step
+  const primary = kidOf(state, event.kid)
+  const unit = primary.unit ?? beginUnit(step, primary, event.rules, event.listeners)
+  unit.crashedAt.shift()
+  const { generation } = primary
+  const { index } = event
+  const settings = settingsOfKid(state, primary)
+  const worker = addKid(step, { index, generation, settings, isPrimary: false })
+  worker.workerOf = primary.number
+  worker.isCanary = primary.isCanary
+  worker.listensAt = new Set()
+  // A worker may take as long as it likes, and serves until its unit has a successor.
+  worker.deadline = never
+  worker.takesAtMost = never
+  effects.push({ type: 'spawn', kid: worker.number, index, generation, workerOf: primary.number })
+  if (isGoing(primary) || primary.wasAsked) tellToLeave(step, worker)
+}
+
+function beginUnit(
+  step: Step,
+  primary: Kid,
+  rules: StartRules,
+  listeners: readonly number[],
+): Unit {
+  const { state, now } = step
+  const unit = newUnit(rules, now)
+  unit.hasStarted = primary.stage !== 'pending'
+  primary.unit = unit
+  primary.listensAt ??= new Set(listeners)
+  primary.takesAtMost = never
+  state.hasUnits = true
+  step.census = undefined
+  if (!stays(primary) || primary.generation !== state.generations.current) return unit
+  noteForking(state)
+  for (const kid of state.kids.values()) {
+    if (kid !== primary && stays(kid)) tellToLeave(step, kid, 'the program forks its own workers')
+  }
+  if (unit.hasStarted) letAllGo(step)
+  endReload(step)
+  return unit
+}
+
+/** A process of a unit has called `process.send('ready')`. */
+export function onProgramReady({ state, now }: Step, { kid }: { kid: number }): void {
+  const unit = leaderOf(state, kidOf(state, kid))?.unit
+  if (unit === undefined || unit.hasStarted || unit.saidReady.includes(kid)) return
+  unit.saidReady.push(kid)
+  unit.listenedAt = now
+}
+
+/** The primary has reaped a worker. The event `reaped` follows. */
+export function onWorkerExit(step: Step, event: Extract<Event, { type: 'workerExit' }>): void {
+  const { state, now } = step
+  const worker = kidOf(state, event.kid)
+  const primary = leaderOf(state, worker)
+  const unit = primary?.unit
+  if (!event.isCrash) worker.isDismissed = true
+  if (primary === undefined || unit === undefined || isGoing(primary) || primary.wasAsked) return
+  if (canServe(worker)) unit.vacatedAt = now
+  if (!event.isCrash) return
+  if (!event.isReplaced) unit.crashedAt.push(now)
+  if (primary.stage !== 'pending') return
+  const allowed = isOnTrial(state, unit) ? 0 : maxStartCrashes * workersOf(state, primary).length
+  if (++unit.startCrashes > allowed) failStart(step, primary, unit, worker)
+}
+
+/** Whether there is something better to fall back on than a unit whose worker has crashed. */
+function isOnTrial({ kids, generations }: State, { rules }: Unit): boolean {
+  if (rules.isTrial || generations.reload !== undefined) return true
+  return [...kids.values()].some((kid) => kid.stage === 'up' && canServe(kid))
+}
+
+/** The primary will end before it was up, which fails a start or a reload like that of any kid. */
+function failStart(step: Step, primary: Kid, unit: Unit, worker?: Kid): void {
+  unit.hasStarted = false
+  step.effects.push({ type: 'unitFailed', kid: primary.number, worker: worker?.number })
+  askToEnd(step, primary)
+}
+
+/** Call this in every turn. */
+export function superviseUnits(step: Step): void {
+  for (const primary of step.state.kids.values()) {
+    const { unit, stage, wasAsked } = primary
+    if (unit === undefined) continue
+    if (stage === 'up') replaceIfDue(step, primary, unit)
+    else if (stage === 'pending' && !wasAsked && !unit.hasStarted) startIfDue(step, primary, unit)
+    else if (stage === 'leaving' && unit.isHung) killIfDrained(step, primary)
+  }
+}
+
+/** A primary that hangs cannot end its workers. They die with it. */
+function killIfDrained(step: Step, primary: Kid): void {
+  const hasClients = ({ held, parked, order }: Kid) => held + parked > 0 || order !== undefined
+  if (workersOf(step.state, primary).some(hasClients)) return
+  killKid(step, primary, 'hangs', 'its event loop does not turn, and its workers have drained')
+}
+
+function startIfDue(step: Step, primary: Kid, unit: Unit): void {
+  const upAt = upTimeOf(step.state, primary, unit)
+  if (isDue(step, upAt)) {
+    unit.hasStarted = true
+    unit.startupMs = unit.listenedAt - unit.forkedAt
+    comeUp(step, primary, primary.readySlots)
+  } else if (upAt === never && workersOf(step.state, primary).length === 0) {
+    if (isDue(step, reforkDeadline(unit))) failStart(step, primary, unit)
+  }
+}
+
+function replaceIfDue(step: Step, primary: Kid, unit: Unit): void {
+  // Other kids leave after exactly so many connections. A unit waits for its successor.
+  if (isOnItsLast(primary)) replaceSoon(primary, 'maxConnections of its unit')
+  if (primary.outgoing !== '') return
+  const reason = isDue(step, reforkDeadline(unit))
+    ? 'a worker has crashed, and the program has not forked another'
+    : workersOf(step.state, primary).map(whyReplace).find(Boolean)
+  if (reason === undefined) return
+  replaceSoon(primary, reason)
+  step.census = undefined
+}
+
+function whyReplace({ number, outgoing, stage, isDismissed }: Kid): string | undefined {
+  if (outgoing !== '') return `${outgoing} (its worker kid ${number})`
+  return stage === 'leaving' && isDismissed ? `its worker kid ${number} leaves` : undefined
+}
+
+function reforkDeadline({ crashedAt: [first = never] }: Unit): number {
+  return first + reforkTimeoutMs
+}
+
+/** If the time has not come, asks for a turn then. */
+function isDue(step: Step, at: number): boolean {
+  if (step.now < at) wake(step, at)
+  return step.now >= at
+}
