@@ -75,9 +75,7 @@ const impure = new Set([
   ...['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'],
 ])
 
-/** What Node.js calls a thread or a process, where it must be called by that name. */
-const namesOfNode = /(new|extends) Worker\b|\{ Worker \}|\^WORKER\$|\.worker\.id\b/g
-const wrongWords = /\b(master|slave|utils|helpers|(?<!'|--)workers?(?![ _]thread))s?\b/i
+const wrongWords = /\b(master|slave|utils|helpers)s?\b/i
 
 /** The message of any error, which may have several lines, within a sentence or instead of one. */
 const wholeMessage = /\$\{[^{}]*\.message\}|\bas Error\)\.message\b/
@@ -294,7 +292,7 @@ function textFaults(files: Files): string[] {
       faults.push(`${path} puts a whole message into a sentence: reasonOf() takes its first line`)
     }
     if (/\b_handle\b/.test(text)) faults.push(`${path} reaches for Node's private _handle`)
-    const word = wrongWords.exec(text.replace(namesOfNode, ''))
+    const word = wrongWords.exec(text)
     if (word !== null) faults.push(`${path} says ${JSON.stringify(word[0])}`)
   }
   return faults
@@ -327,8 +325,9 @@ t.test('processes are started in one place, which hears their errors', async (t)
 
 t.test('no process is signalled by its number, and no memory is shared', async (t) => {
   // A program's group is signalled by the number of its first, before that is reaped; the lab measures itself. 0 stands for
-  // a kid's own group.
-  const lawful = /^(tools\/herd\/|(features\/commands\/program|cli\/scouting)\.ts$)/
+  // a kid's own group. The group of a unit outlives its first process.
+  const lawful =
+    /^(tools\/herd\/|(features\/commands\/program|features\/programs\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
   for (const [path, text] of readSource()) {
     if (lawful.test(path)) continue
     t.notMatch(

@@ -9,6 +9,9 @@ export const kidSettingsName = 'PREFORKD_KID_SETTINGS'
 /** The launcher sets this to the number of the kid, for programs that require it (sd_listen_fds). */
 export const launcherPid = 'LISTEN_PID'
 
+/** A primary of node:cluster sets this to its pid for the workers that it forks as kids. */
+export const primaryPidName = 'PREFORKD_PRIMARY_PID'
+
 /** `process` has the symbol of this name if the app's entry was given to the CommonJS loader. */
 export const commonJsEntryMark = 'preforkd.commonJsEntry'
 
@@ -38,6 +41,16 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly sharesGroup?: boolean
   /** The parent's pid. If the kid finds another parent, its own has died and another process has adopted it. */
   readonly parent: number
+  /** Only for a kid that may fork, and for its workers: the pipes for requests and for replies. */
+  readonly unitPipes?: readonly [request: number, reply: number]
+  /** The names of further descriptors in these settings that its workers share with it. */
+  readonly sharedWithWorkers?: readonly string[]
+  /** Only for a worker of node:cluster: the pid of the kid that has forked it. */
+  readonly primaryPid?: number | undefined
+  /** The flags of Node.js that the program has given that worker. */
+  readonly workerExecArgv?: readonly string[]
+  /** The descriptor of that worker's first listener; undefined if its unit had closed them all. */
+  readonly firstListenerFd?: number | undefined
 }
 
 /** Returns the text that the title of each process of a server begins with. */

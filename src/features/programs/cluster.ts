@@ -9,11 +9,6 @@ export const memberName = 'PREFORKD_MEMBER'
 export interface MemberRole {
   readonly id: number
   readonly isPrimary: boolean
-  /**
-   * The variables that the primary has given it. The kid sets them itself: the parent's user may have more rights, and a variable
-   * can have the loader run something.
-   */
-  readonly env: Readonly<Record<string, string>>
 }
 
 /** The type of a message by a kid is this and its number. The parent passes it on to the primary, and perhaps to others. */
@@ -22,22 +17,12 @@ export const saidBy = 'preforkd.by '
 export const saidTo = 'preforkd.to '
 /** The question of a kid whose program begins to listen for messages: for those to the primary (true), or to all. */
 export const listensType = 'preforkd.listens'
-/** The question of a primary that forks. Its data is a list of `Wish`. */
-export const forkType = 'preforkd.fork'
 /** The question of a primary that wants the kid with this number replaced. */
 export const dismissType = 'preforkd.dismiss'
 /** The question of a kid that has a server with TLS: its name, and its keys for tickets. The answer is the keys that all have. */
 export const ticketsType = 'preforkd.tickets'
 /** The parent tells the primary what happens to a kid. Its data is `MemberNews`. */
 export const memberType = 'preforkd.member'
-
-/** How the primary wants the next kid to be started. */
-export interface Wish {
-  readonly env: Readonly<Record<string, string>>
-  /** The program and its arguments, if they are not those of the primary. */
-  readonly exec?: string | undefined
-  readonly args?: readonly string[] | undefined
-}
 
 /** What happens to a kid, as the events of node:cluster are called. */
 export interface MemberNews {

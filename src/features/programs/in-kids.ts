@@ -2,6 +2,7 @@
 
 import { KidError } from '../../errors.js'
 import { kidOfProgram } from '../../kid/kernel/handler/shared-names.js'
+import type { Inheritance } from '../../kid/kernel/loop/inheritance.js'
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'
 import { placeOfDescriptor } from '../../system/sockets/socket-name.js'
@@ -10,7 +11,7 @@ import { type MemberRole, memberName } from './cluster.js'
 import type { Role } from './kid/cluster.js'
 import { complainOf } from './kid/failure.js'
 import { OwnPlaces } from './kid/own-places.js'
-import { KidClaims } from './kid/places.js'
+import { type Claims, KidClaims, noClaims } from './kid/places.js'
 import { App } from './kid/serve.js'
 import { whyNoProgram } from './program-file.js'
 
@@ -19,18 +20,20 @@ export function attach(kid: OwnKid): KidFeature {
   const { argv, env, execArgv } = process
   const [, program = ''] = argv
   const flags = [...execArgv, ...(env.NODE_OPTIONS ?? '').split(/\s+/)]
-  const missing = whyNoProgram(program, flags)
+  // If a worker cannot run, it fails as under `node`, where its primary sees that.
+  const isWorker = inheritance.settings.primaryPid !== undefined
+  const missing = isWorker ? undefined : whyNoProgram(program, flags)
   if (missing !== undefined) throw new KidError(missing)
   kid.runsProgram = true
   // A program that has nothing left to do before it listens has failed, and Node.js would not notice.
   kid.loop.commands.unref()
-  const started = complainOf(program)
-  const { listeners, settings } = inheritance
-  const claims =
-    settings.places === undefined
-      ? new KidClaims(listeners.map(({ number, fd }) => ({ number, ...placeOfDescriptor(fd) })))
-      : new OwnPlaces(settings.places, listeners)
-  const app = new App(kid, claims, takeRole(env, inheritance.index))
+  const started = isWorker ? () => {} : complainOf(program)
+  const { listeners } = inheritance
+  // `OwnPlaces` empties the list.
+  const inherited = [...listeners]
+  const claims = claimsOf(inheritance)
+  const role = isWorker ? { id: 0, isPrimary: false, channel } : takeRole(env, inheritance)
+  const app = new App(kid, claims, role, inherited)
   // The program begins to run now.
   Object.defineProperty(process, kidOfProgram, { value: Promise.resolve(kid.handle) })
   return {
@@ -42,12 +45,19 @@ export function attach(kid: OwnKid): KidFeature {
   }
 }
 
+function claimsOf({ listeners, settings }: Inheritance): Claims {
+  if (settings.primaryPid !== undefined && settings.firstListenerFd === undefined) return noClaims
+  return settings.places === undefined
+    ? new KidClaims(listeners.map(({ number, fd }) => ({ number, ...placeOfDescriptor(fd) })))
+    : new OwnPlaces(settings.places, listeners)
+}
+
 /** What the parent has made of the kid in the cluster. Parents of earlier releases have none, but count their kids. */
-function takeRole(env: NodeJS.ProcessEnv, index: number): Role {
+function takeRole(env: NodeJS.ProcessEnv, { index, settings }: Inheritance): Role {
   const text = env[memberName]
   delete env[memberName]
   if (text === undefined) return { id: index + 1, isPrimary: false }
-  const { id, isPrimary, env: given } = JSON.parse(text) as MemberRole
-  Object.assign(env, given)
-  return { id, isPrimary, channel }
+  const { id, isPrimary } = JSON.parse(text) as MemberRole
+  // Under a parent of an earlier release, a program must not take the branch that forks.
+  return { id, isPrimary: isPrimary && settings.unitPipes !== undefined, channel }
 }

@@ -8,11 +8,14 @@ import { Cluster } from './parent/cluster.js'
 import { ProgramPlaces, portWaitInReload } from './parent/program-places.js'
 import { nameSlowStarts } from './parent/slow-starts.js'
 import { whyNoProgram } from './program-file.js'
+import { Units } from './unit/parent/units.js'
 
 attachToServers((server) => {
   const messages = server.part(ServerMessages)
   return messages && new Cluster(server, messages)
 })
+
+attachToServers((server) => new Units(server))
 
 attachToServers(nameSlowStarts)
 
@@ -49,7 +52,7 @@ attachToServers((server) => {
       const { parent } = server
       if (options.serves.kind !== 'app' || parent === undefined) return undefined
       const portWaitMs = portWaitInReload(parent.state)
-      return places?.forKid(numbers.number, open) ?? { settings: () => ({ portWaitMs }) }
+      return places?.forKid(numbers, open) ?? { settings: () => ({ portWaitMs }) }
     },
     hear({ type }) {
       if (type === 'up' || type === 'reloaded') warnOfKeptAddresses()

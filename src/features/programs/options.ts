@@ -1,7 +1,7 @@
 /** Further options for programs that listen by themselves. */
 
 import { choice, type Kind, refuse } from '../../options/kinds.js'
-import { addOptions, type Of } from '../../options/registry.js'
+import { addOptions, type Of, type Options } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
 const words: Kind<readonly string[], readonly string[]> = {
@@ -39,7 +39,20 @@ export const programRows = {
     readers: ['kid'],
     needs: { options: { app: 'any' }, why: 'a handler module has teardown for that' },
   },
+  clusterPrimary: {
+    kind: choice(['on', 'off']),
+    default: 'on',
+    meaning:
+      "Whether the first kid of the program given as app is the primary of node:cluster, and may fork. With off every kid is a cluster worker, as with pm2, and the pool is preforkd's own.",
+    readers: ['parent'],
+    needs: { options: { app: 'any' }, why: 'no other kid sees a cluster' },
+  },
 } satisfies Rows
+
+/** Whether the first kid is the primary. Without messages, it could not hear from the others. */
+export function hasPrimary({ serves, clusterPrimary, messages }: Options): boolean {
+  return serves.kind === 'app' && clusterPrimary === 'on' && messages === 'on'
+}
 
 declare module '../../options/registry.js' {
   interface AllRows extends Of<typeof programRows> {}
@@ -51,6 +64,8 @@ declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
     /** Set in a reload: how long the kid waits for ports that the old kids serve, before it is up. */
     readonly portWaitMs?: number | undefined
+    /** Set for a primary in `--check`, whose listeners no client knows. */
+    readonly isTrial?: boolean
     /** Set if the program opens its listeners itself: see places.ts. */
     readonly places?: {
       /** The descriptors for its questions, and for the answers. */

@@ -12,10 +12,10 @@ import { entryFileSize, entrySize, notesRequests } from './entry.js'
 import { Entry, forgetRequests } from './kid/scoreboard-entry.js'
 
 export function attach({ inheritance }: OwnKid): KidFeature | undefined {
-  const { cardFd, slowAfter, serves } = inheritance.settings
+  const { cardFd, cardOffset = 0, slowAfter, serves } = inheritance.settings
   const fd = cardFd as number
   // A parent of an older release has shorter entries. A write behind the end of a file would kill the kid.
-  const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size))
+  const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size - cardOffset), cardOffset)
   closeSync(fd)
   if (memory === undefined) return undefined
   const eventLoop =

@@ -1,6 +1,6 @@
 /** Knows which requests kids serve. Each kid writes them into memory that the parent reads. */
 
-import { closeSync, ftruncateSync, readSync } from 'node:fs'
+import { closeSync, ftruncateSync, readSync, writeSync } from 'node:fs'
 import type { ToldEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/numbers.js'
 import { isOwn } from '../../options/serves.js'
@@ -22,6 +22,8 @@ import { answered, RequestSums } from './parent/request-sums.js'
 import { slowLogOf } from './parent/slow-requests.js'
 
 const bytes = Buffer.allocUnsafe(entrySize)
+/** mmap(2) needs a multiple of the page size, which is at most this. The gaps take no memory. */
+const entryStride = 65_536
 
 /** Reads each entry as a file, so that no kid can harm the parent by what it does to the memory. */
 export class Scoreboard implements Attached {
@@ -29,8 +31,8 @@ export class Scoreboard implements Attached {
   readonly look: () => void
   /** Which requests failed and which were slow, when they were last summed up. */
   readonly book = new RequestBook()
-  /** The file of each kid's entry. */
-  readonly #files = new Map<KidNumber, number>()
+  /** Where each kid's entry is. Workers inherit the file of their primary, and have entries behind its. */
+  readonly #files = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
   /** What kids had answered that have gone. */
   readonly #gone = new RequestSums()
 
@@ -39,12 +41,26 @@ export class Scoreboard implements Attached {
   }
 
   forKid({ options, numbers }: WantedKid): KidPart | undefined {
+    if (numbers.workerOf !== undefined) return this.#forWorker(numbers.number, numbers.workerOf)
     const fd = isOwn(options.serves) ? openMemoryFile() : undefined
     // There are systems without files in memory.
     if (fd === undefined) return undefined
     ftruncateSync(fd, entryFileSize)
-    this.#files.set(numbers.number, fd)
-    return { fds: { cardFd: fd } }
+    this.#files.set(numbers.number, { fd, offset: 0 })
+    const shared = numbers.isPrimary && { settings: () => ({ sharedWithWorkers: ['cardFd'] }) }
+    return { fds: { cardFd: fd }, ...shared }
+  }
+
+  #forWorker(kid: KidNumber, primary: KidNumber): KidPart | undefined {
+    const { fd } = this.#files.get(primary) ?? {}
+    if (fd === undefined) return undefined
+    const taken = [...this.#files.values()].filter((file) => file.fd === fd)
+    let offset = entryStride
+    while (taken.some((file) => file.offset === offset)) offset += entryStride
+    // This extends the file, or clears the entry of an earlier worker.
+    writeSync(fd, Buffer.alloc(entryFileSize), 0, entryFileSize, offset)
+    this.#files.set(kid, { fd, offset })
+    return { settings: () => ({ cardOffset: offset }) }
   }
 
   doing(kid: KidNumber): Occupation | undefined {
@@ -57,9 +73,10 @@ export class Scoreboard implements Attached {
     // Nobody asks any more what it was serving.
     this.#sumUp(news.kid, this.#gone)
     this.book.forget(news.kid)
-    const fd = this.#files.get(news.kid)
-    if (fd !== undefined) closeSync(fd)
+    const { fd } = this.#files.get(news.kid) ?? {}
     this.#files.delete(news.kid)
+    const isShared = [...this.#files.values()].some((file) => file.fd === fd)
+    if (fd !== undefined && !isShared) closeSync(fd)
   }
 
   /** The requests of all kids since the start, and how many each living one has answered; undefined if no kid notes any. */
@@ -75,9 +92,14 @@ export class Scoreboard implements Attached {
 
   /** Undefined if the kid does not record its event loop. */
   eventLoopOf(kid: KidNumber): EventLoopRecord | undefined {
-    const fd = this.#files.get(kid)
-    const size = fd === undefined ? 0 : readSync(fd, bytes, 0, eventLoopRecordBytes, entrySize)
-    return size === eventLoopRecordBytes ? readEventLoopRecord(bytes) : undefined
+    const isRead = this.#readBytes(kid, eventLoopRecordBytes, entrySize)
+    return isRead ? readEventLoopRecord(bytes) : undefined
+  }
+
+  /** Reads a part of a kid's entry into `bytes`. Returns whether all of it was there. */
+  #readBytes(kid: KidNumber, size: number, from: number): boolean {
+    const file = this.#files.get(kid)
+    return file !== undefined && readSync(file.fd, bytes, 0, size, file.offset + from) === size
   }
 
   #sumUp(kid: KidNumber, sums: RequestSums): Entry | undefined {
@@ -90,9 +112,7 @@ export class Scoreboard implements Attached {
 
   /** What the entry of a kid says, also of one that has just died; undefined if it notes no requests. */
   read(kid: KidNumber): Entry | undefined {
-    const fd = this.#files.get(kid)
-    const isRead = fd !== undefined && readSync(fd, bytes, 0, entrySize, 0) === entrySize
-    return isRead ? readEntry(bytes) : undefined
+    return this.#readBytes(kid, entrySize, 0) ? readEntry(bytes) : undefined
   }
 }
 

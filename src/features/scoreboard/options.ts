@@ -24,5 +24,7 @@ declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
     /** The file of the kid's entry; undefined if it has none. */
     readonly cardFd?: number
+    /** Where in that file the entry of a worker begins. */
+    readonly cardOffset?: number
   }
 }

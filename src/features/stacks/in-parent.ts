@@ -37,6 +37,14 @@ export class Stacks implements Attached {
 
   forKid({ options, numbers }: WantedKid, process: KidProcess): KidPart | undefined {
     if (!isOwn(options.serves)) return undefined
+    if (numbers.workerOf !== undefined) {
+      // Node.js gives the workers of a debugged primary their own ports.
+      const primary = this.inspections.get(numbers.workerOf)
+      if (primary === undefined) return undefined
+      // A worker writes to the stderr of its primary.
+      this.inspections.set(numbers.number, new Inspection(process, primary.notices))
+      return { flags: inspectorFlags }
+    }
     const place = debuggerOf(options, numbers.index)
     const notices = new InspectorNotices()
     if (options.inspectKids === undefined) {

@@ -87,8 +87,9 @@ export class Inspection {
   ): Promise<Result | undefined> {
     this.isBusy = true
     try {
+      const open = () => this.notices.takeTurn(() => this.#open())
       const client =
-        (await this.#connect(limit)) ?? ((await this.#open()) && (await this.#connect(limit)))
+        (await this.#connect(limit)) ?? ((await open()) && (await this.#connect(limit)))
       if (!client) return undefined
       return await act(client).finally(() => letGo(client))
     } finally {

@@ -1,4 +1,4 @@
-/** Finds the address of a kid's inspector in what Node.js writes on standard error, and keeps it out of the log. One for each kid. */
+/** Finds the address of a kid's inspector in what Node.js writes on standard error, and keeps it out of the log. One for each stderr. */
 
 /** What Node.js says when the inspector has opened, and again when nobody is connected any more. */
 const ready = [/Debugger listening on ws:\S*/, /For help, see: https:\/\/nodejs\.org\/\S*/]
@@ -24,8 +24,19 @@ export class InspectorNotices {
   /** What is waited for, and who is to hear of it. */
   readonly #awaited = new Map<RegExp, (found: string) => void>()
   #end = ''
+  #lastOpening: Promise<unknown> = Promise.resolve()
   /** Where somebody else has opened the inspector; undefined if it is not open. */
   othersAt: string | undefined
+
+  /**
+   * Calls `open` when no other inspector is being opened. The processes of a unit share their stderr,
+   * and a notice does not name its process.
+   */
+  takeTurn<Result>(open: () => Promise<Result>): Promise<Result> {
+    const opened = this.#lastOpening.then(open)
+    this.#lastOpening = opened.catch(() => {})
+    return opened
+  }
 
   /** The parent opens the inspector. `found` gets its address, once. */
   expect(found: (address: string) => void): void {

@@ -2,17 +2,22 @@
 
 import { Socket } from 'node:net'
 import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
+import type { OpenPipe } from '../../parent/kids/spawn/pipes.js'
 import type { WantedKid } from '../../parent/kids/spawn/wanted-kid.js'
 import { attachToServers } from '../../parent/server/preforker.js'
-import { close, openSocketPair } from '../../system/descriptors.js'
+import { close, openSocketPair, type Pipe } from '../../system/descriptors.js'
 import { certificatesFor, readCertificates } from './parent/certificates.js'
 
 attachToServers(() => ({ check: readCertificates, forKid }))
 
-function forKid({ options, listeners }: WantedKid): KidPart | undefined {
+function forKid(
+  { options, listeners, numbers }: WantedKid,
+  _: unknown,
+  open: OpenPipe,
+): KidPart | undefined {
   const certificates = certificatesFor(options)
   if (certificates === undefined) return undefined
-  const fd = given(certificates)
+  const fd = given(certificates, numbers.workerOf === undefined ? undefined : open('writeFd'))
   return {
     fds: { certificatesFd: fd },
     settings: () => ({
@@ -24,8 +29,8 @@ function forKid({ options, listeners }: WantedKid): KidPart | undefined {
 }
 
 /** Returns a descriptor from which a text can be read, then its end. @throws SystemError if there are no descriptors */
-function given(text: string): number {
-  const [ours, theirs] = openSocketPair()
+function given(text: string, pipe: Pipe | undefined): number {
+  const [ours, theirs] = pipe === undefined ? openSocketPair() : [pipe.writeFd, pipe.readFd]
   const socket = new Socket({ fd: ours })
   // The kid has died before it has read everything. Its end says why.
   socket.on('error', () => {})

@@ -50,8 +50,8 @@ export interface Serving {
   readonly httpAt?: (listener: KidListener) => HttpKind
   /** What else a module exports. */
   readonly hooks?: Hooks
-  /** The kid is up. Returns whether it takes connections. */
-  readonly up?: () => boolean
+  /** The kid is up. */
+  readonly up?: () => void
   /** Settles when the app has done what it does after its responses, or when the time has come. */
   readonly finish?: (() => Promise<void>) | undefined
   /** Ends the app, after its last connection and before `teardown`. */

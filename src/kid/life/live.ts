@@ -50,16 +50,18 @@ export async function live(
 async function begin(known: readonly KnownFeature[], load: Load): Promise<OwnKid> {
   // If Node.js was replaced since the parent was started, the new one is at the old path.
   process.execPath = process.execPath.replace(/ \(deleted\)$/, '')
-  obeyInspectorSignal()
   makeStdioBlocking()
-  // `pkill` may signal kids too. The parent decides what they do then.
-  for (const signal of ignoredSignals) process.on(signal, ignore)
   const inheritance = takeInheritance(process.env)
   const { settings } = inheritance
-  leaveKidFiles(settings.serves.kind === 'program')
+  const isWorker = settings.primaryPid !== undefined
+  obeyInspectorSignal(settings.parent)
+  // `pkill` may signal kids too. The parent decides what they do then. The signals of a worker are
+  // those of its program.
+  for (const signal of isWorker ? [] : ignoredSignals) process.on(signal, ignore)
+  leaveKidFiles(settings.serves.kind === 'program', settings.unitPipes !== undefined && !isWorker)
   if (settings.undumpable) forbidDump()
   if (settings.scheduling === 'batch') yieldWhenWoken()
-  dieWithParent(settings.parent)
+  dieWithParent(settings.primaryPid ?? settings.parent)
   const kid = new OwnKid(inheritance, load)
   // From here on the kid hears `leave` and the parent's death, even while the handler loads.
   kid.start()
@@ -89,7 +91,7 @@ async function serve(kid: OwnKid): Promise<void> {
   kid.isSetUp = true
   if (kid.hasEnded) return
   kid.isUp = true
-  if (service.up?.() === false) return
+  service.up?.()
   const able = {
     next: inheritance.features.has('next'),
     clients: inheritance.features.has('clients'),

@@ -46,6 +46,11 @@ export class OwnKid {
   readonly features: KidFeature[] = []
   /** Set by a feature if a program runs in this process beside the kid. Then only that can end some of its connections. */
   runsProgram = false
+  /**
+   * Set in the processes of a unit, which end in an order. Awaited once the kid has drained, before
+   * its program gets SIGTERM. `hasHandler`: whether the program listens for that.
+   */
+  beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   /** Set when the handler has been loaded. */
   service: Serving | undefined
   /** Whether the hooks of the handler were called. Then its `teardown` follows. */
@@ -66,13 +71,16 @@ export class OwnKid {
   #timeToLeave: number
   #asked: Promise<unknown> | undefined
   #finished: Promise<void> | undefined
+  #released: Promise<void> | undefined
 
   constructor(inheritance: Inheritance, load: Load) {
     this.inheritance = inheritance
     this.load = load
     const { settings, stretches } = inheritance
     this.#timeToLeave = settings.leaveTimeout
-    this.loop = new Loop(realWorld, inheritance, {
+    // A worker keeps its title, so that `pkill preforkd` does not hit a process without our handlers.
+    const world = this.#isWorker ? { ...realWorld, setTitle: ignore } : realWorld
+    this.loop = new Loop(world, inheritance, {
       leave: () => this.#leave('drain'),
       pressure: () => {
         for (const listener of [...this.parts.pressure]) listener()
@@ -83,7 +91,7 @@ export class OwnKid {
         for (const listener of [...this.connections.crowd.unpark]) listener()
       },
       interrupt: () => {
-        this.#isInterrupted = true
+        this.#isInterrupted = !this.#isWorker
       },
       closing: () => this.connections.crowd.close(),
       rebalance: () => this.connections.crowd.rebalance(),
@@ -121,13 +129,12 @@ export class OwnKid {
 
   /** Hears the parent and signals from now on. */
   start(): void {
-    process.on('SIGTERM', this.#onTerm)
+    if (!this.#isWorker) process.on('SIGTERM', this.#onTerm).on('SIGQUIT', () => this.#quit())
     // Whoever ends the process: what the parent has not heard of would count as lost.
     process.on('exit', () => {
       this.loop.leave()
       this.loop.feed({ type: 'report' })
     })
-    process.on('SIGQUIT', () => this.#quit())
     this.loop.commands.start()
   }
 
@@ -138,6 +145,11 @@ export class OwnKid {
   /** Drains like `recycle()`, but the check of a reload counts it as a crash. */
   leaveAfterClose(): void {
     this.#leaveBecause('recycle', STOPPED_LISTENING)
+  }
+
+  /** Sends what features have kept for the end. May be called again. */
+  async sayLastWords(): Promise<void> {
+    for (const say of this.parts.lastWords) await this.#tried('the last words failed', say)
   }
 
   /** Has features take part in each connection before its handler. */
@@ -204,7 +216,7 @@ export class OwnKid {
    * listen for that, Node.js would drop them too.
    */
   #endLongOnes(): void {
-    if (this.#hears) this.#detached.endTogether(() => this.#sayGoodbye())
+    if (this.#mayEndThem) this.#detached.endTogether(() => this.#sayGoodbye())
     else this.#detached.dropAll()
   }
 
@@ -221,13 +233,13 @@ export class OwnKid {
       setTimeout(() => this.#awaitRest(), lookEvery).unref()
       return
     }
-    if (!this.#hears) return
+    if (!this.#mayEndThem) return
     if (connections.areResting || performance.now() >= this.workDeadline) this.#sayGoodbye()
     else setTimeout(() => this.#awaitRest(), lookEvery).unref()
   }
 
   #sayGoodbye(): void {
-    if (this.#isTermed || this.#quits) return
+    if ((this.#isTermed && this.beforeEndSignal === undefined) || this.#quits) return
     void this.#tried(`a listener for ${this.#ending.signal} failed`, () => this.#askToEnd())
   }
 
@@ -242,16 +254,37 @@ export class OwnKid {
     return hasListeners(this.#ending)
   }
 
+  /** Whether the program may end its long connections: at its signal, or at a message within its unit. */
+  get #mayEndThem(): boolean {
+    return this.#hears || this.beforeEndSignal !== undefined
+  }
+
+  get #isWorker(): boolean {
+    return this.inheritance.settings.primaryPid !== undefined
+  }
+
   /** It has no clients, and a job may still be at work. */
   get #isJob(): boolean {
     return this.inheritance.settings.hasClients === false
   }
 
   #askToEnd(): Promise<unknown> {
-    this.#asked ??= this.#finishWork().then(() =>
+    this.#asked ??= this.#release().then(() =>
       this.#isTermed ? untilIdle() : endAsAsked(this.#ending),
     )
     return this.#asked
+  }
+
+  /** Settles when the program may get its signal. */
+  #release(): Promise<void> {
+    this.#released ??= this.#finishWork().then(async () => {
+      const { beforeEndSignal } = this
+      if (beforeEndSignal === undefined) return
+      await this.#tried('the end of the unit failed', () => beforeEndSignal(this.#hears))
+      this.beforeEndSignal = undefined
+      this.#endIfDone()
+    })
+    return this.#released
   }
 
   /** What a program does after its responses would be lost when it ends. */
@@ -277,16 +310,18 @@ export class OwnKid {
     this.hasEnded = true
     const { loop, features, inheritance } = this
     const { stopTimeout } = inheritance.settings
+    // A job may still be at work, and a primary may still be ending its workers.
+    const needsTime = this.#isJob || this.beforeEndSignal !== undefined
     loop.feed({ type: 'report' })
     // The parent may have to read more than once. Meanwhile the rest of the kid ends too.
     const patience = this.#quits ? quickTeardown : timeToEnd(stopTimeout)
     const finished = Promise.all(features.map((feature) => feature.finish?.(patience)))
     if (!this.#quits) {
       await this.#tried('the end of the app failed', () => this.service?.end?.())
-      await this.#finishWork()
+      await this.#release()
     }
-    // If SIGTERM was sent to the kid itself, the module's own listeners have already heard it. A job may still be at work.
-    if (!this.#quits && (!this.#isTermed || (this.#isJob && this.#hears))) {
+    // If SIGTERM was sent to the kid itself, the module's own listeners have already heard it.
+    if (!this.#quits && (!this.#isTermed || (needsTime && this.#hears))) {
       // The command pipe keeps the event loop alive. Without this, it would never be seen that nothing else does.
       loop.commands.unref()
       const done = () => (this.#isJob ? this.#askToEnd() : allowTime(this.#askToEnd(), stopTimeout))
@@ -295,7 +330,7 @@ export class OwnKid {
     }
     if (this.isSetUp)
       await this.#tried('teardown failed', () => this.service?.hooks?.teardown?.(this.handle))
-    for (const say of this.parts.lastWords) await this.#tried('the last words failed', say)
+    await this.sayLastWords()
     await finished
     for (const feature of features) await feature.close?.(this.#quits)
     // To what the handler has started. This process ends before it hears it.

@@ -27,6 +27,8 @@ const endsOfLeaving: ReadonlySet<string | number> = new Set(['SIGINT', 'SIGTERM'
 
 /** What comes from a kid and its process. */
 export interface KidEvents extends PipeEvents {
+  /** The pid of a kid that a `Launcher` has started is known now. */
+  spawned?(pid: number): void
   /**
    * The process is dead, or was given up. Everything that it had sent was reported before. Called once; only output may
    * follow.
@@ -41,6 +43,23 @@ export interface PartMaker {
   forKid?(kid: WantedKid, process: KidProcess, open: OpenPipe): KidPart | undefined
 }
 
+/** What the parent can do with the process of a kid. */
+export type RunningProcess = Pick<SpawnedProcess, 'pid' | 'signal' | 'openInspector'>
+
+export interface LaunchEvents {
+  spawned(pid: number): void
+  /** Called once, later. */
+  ended(end: KidEnd): void
+}
+
+/** Has another process spawn a kid, in place of the parent. */
+export interface Launcher {
+  /** The output that the kid shares with that process. */
+  readonly output: KidOutput
+  readonly open: OpenPipe
+  launch(wanted: WantedKid, parts: readonly KidPart[], on: LaunchEvents): RunningProcess
+}
+
 export class KidProcess {
   readonly output: KidOutput
   readonly bornAt = performance.now()
@@ -48,7 +67,7 @@ export class KidProcess {
   /** For commands and statuses; undefined for a server that takes no commands. */
   readonly pipes: KidPipes | undefined
   readonly #on: KidEvents
-  readonly #process: SpawnedProcess | undefined
+  readonly #process: RunningProcess | undefined
   /** Its output, its pipes, and what features add. */
   readonly #parts: KidPart[] = []
   readonly #sent = new Set<NodeJS.Signals>()
@@ -58,13 +77,20 @@ export class KidProcess {
    * Starts the kid, from `files` or else from those on disk. Throws SystemError if there are no descriptors for its
    * pipes. Any later failure comes as `end`.
    */
-  constructor(wanted: WantedKid, on: KidEvents, makers: readonly PartMaker[] = []) {
+  constructor(
+    wanted: WantedKid,
+    on: KidEvents,
+    makers: readonly PartMaker[] = [],
+    launcher?: Launcher,
+  ) {
     const { options } = wanted
     this.#on = on
     // A kid that runs as another user must not be able to hold up the parent.
-    const openPipe = identityOf(options)?.changes ? openGuardedPipe : openPlainPipe
-    this.output = new KidOutput((line) => on.output(line), openPipe, this.#parts)
-    this.#parts.push(this.output)
+    const openPipe =
+      launcher?.open ?? (identityOf(options)?.changes ? openGuardedPipe : openPlainPipe)
+    this.output =
+      launcher?.output ?? new KidOutput((line) => on.output(line), openPipe, this.#parts)
+    if (launcher === undefined) this.#parts.push(this.output)
     try {
       if (traitsOf(options.serves).isCommanded) {
         this.pipes = new KidPipes(on, openPipe)
@@ -76,10 +102,14 @@ export class KidProcess {
       throw error
     }
     try {
-      this.#process = launchKid(wanted, this.output.kidFds, this.#parts, {
-        ended: (end) => this.#end({ ...end, asked: this.#isAsked(end) }),
-        broke: (detail) => on.broke(detail),
-      })
+      const events = {
+        spawned: (pid: number) => on.spawned?.(pid),
+        ended: (end: KidEnd) => this.#end({ asked: this.#isAsked(end), ...end }),
+        broke: (detail: string) => on.broke(detail),
+      }
+      this.#process =
+        launcher?.launch(wanted, this.#parts, events) ??
+        launchKid(wanted, this.output.kidFds, this.#parts, events)
     } catch (error) {
       setImmediate(() => this.#end({ code: null, signal: null, spawnError: error as Error }))
     }

@@ -206,6 +206,7 @@ export class Actions {
       hangup: () => parent.tell({ type: 'hangup', kid: number }),
       end: (end) => this.#reap(number, end),
       output: (line) => this.#on.output(number, line),
+      spawned: (pid) => this.#on.spawned(number, pid),
     }
     let process: KidProcess
     try {

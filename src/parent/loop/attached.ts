@@ -8,8 +8,8 @@ import type { State } from '../../core/scoreboard.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import type { KidEnd, PartMaker } from '../kids/kid-process.js'
-import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
+import type { KidEnd, Launcher, PartMaker } from '../kids/kid-process.js'
+import type { WantedKid } from '../kids/spawn/wanted-kid.js'
 
 /** A listener, and the address in the options that it was opened for. */
 export interface KeyedListener {
@@ -93,8 +93,8 @@ export interface Attached extends PartMaker {
   ready?(): void
   /** A listener was opened by a program, or again. */
   opened?(number: ListenerNumber, listener: Listener): void
-  /** Changes the options with which a kid is started. */
-  optionsFor?(options: Options, numbers: KidNumbers): Options
+  /** Returns who starts a kid, if the parent does not. */
+  launcherFor?(kid: WantedKid): Launcher | undefined
   spawned?(kid: KidNumber, pid: number): void
   /** The kid is about to be killed. */
   condemned?(kid: KidNumber): void

@@ -157,10 +157,10 @@ export class Parent extends Rounds {
 
   wanted(numbers: KidNumbers): Wanted {
     const release = this.releases.forKid(this.state, numbers)
-    let { options } = release
-    for (const each of this.#attached) options = each.optionsFor?.(options, numbers) ?? options
+    const { options } = release
     const kid = { options, release, listeners: this.listeners, files: this.files, numbers }
-    return { kid, makers: this.#attached }
+    const [launcher] = this.#attached.flatMap((each) => each.launcherFor?.(kid) ?? [])
+    return { kid, makers: this.#attached, launcher }
   }
 
   override condemn(kid: KidNumber): void {

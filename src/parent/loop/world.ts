@@ -9,7 +9,7 @@ import {
   waiting,
 } from '../../system/sockets/listeners.js'
 import { type OnReadable, Watch } from '../../system/watch.js'
-import { type KidEvents, KidProcess, type PartMaker } from '../kids/kid-process.js'
+import { type KidEvents, KidProcess, type Launcher, type PartMaker } from '../kids/kid-process.js'
 import type { WantedKid } from '../kids/spawn/wanted-kid.js'
 import { shed } from './shedding.js'
 
@@ -17,6 +17,7 @@ import { shed } from './shedding.js'
 export interface Wanted {
   readonly kid: WantedKid
   readonly makers: readonly PartMaker[]
+  readonly launcher?: Launcher | undefined
 }
 
 /** The world in which kids are processes. Each server has its own. The members do what Node.js and src/system call by the same names. */
@@ -33,7 +34,8 @@ export function realWorld() {
     ): Pick<Watch, 'started' | 'start' | 'stop' | 'close'> => new Watch(fd, onReadable),
     ...{ waiting, shed, shutListener, closeListener, retireListener, close },
     /** Starts a process. @throws SystemError if there are no descriptors for its pipes */
-    spawn: ({ kid, makers }: Wanted, on: KidEvents) => new KidProcess(kid, on, makers),
+    spawn: ({ kid, makers, launcher }: Wanted, on: KidEvents) =>
+      new KidProcess(kid, on, makers, launcher),
   }
 }
 

@@ -19,12 +19,16 @@ export class EarlyDeaths {
   readonly #kept: DeadKid[] = []
   #last = noKid
   #anyUp = false
+  /** The worker whose crash has failed the start of its unit, and its end. */
+  #blamed: number | undefined
+  #culprit: DeadKid | undefined
   /** Kids that were killed because they were not up in time. */
   readonly #tooSlow = new Set<number>()
 
   /** A kid has ended. Returns the ends that may be logged now; none before the first kid has been up. */
   note(died: DeadKid, wasUp: boolean): EndedKid[] {
     if (!wasUp) this.#last = died
+    if (died.kid === this.#blamed) this.#culprit = died
     if (this.#anyUp) return [died]
     this.#kept.push(died)
     return []
@@ -34,6 +38,11 @@ export class EarlyDeaths {
   onUp(): EndedKid[] {
     this.#anyUp = true
     return this.#kept.splice(0)
+  }
+
+  /** This worker is about to end. It explains the failure better than the primary, which follows it. */
+  blame(worker: number | undefined): void {
+    this.#blamed = worker
   }
 
   /** A kid is killed because it was not up in time. */
@@ -49,6 +58,7 @@ export class EarlyDeaths {
   /** A reload begins. What kids have printed before does not explain it. */
   beginReload(): void {
     this.#last = { ...this.#last, output: undefined }
+    this.#culprit = undefined
   }
 
   /**
@@ -56,7 +66,7 @@ export class EarlyDeaths {
    * those that the user has not seen in the log.
    */
   whyNoStart(options: Options, isOutputShown = false): KidError {
-    const died = this.#kept[0] ?? noKid
+    const died = this.#culprit ?? this.#kept[0] ?? noKid
     const slow = this.#tooSlow.size > 0 ? tooSlow(options) : undefined
     const sentence = whyNotUp(died, slow)
     const lines = (isOutputShown ? died.output?.heldLines : died.output?.recentLines) ?? []
@@ -73,7 +83,9 @@ export class EarlyDeaths {
       isLocked && options.reloadStep !== 0
         ? '; if the app can run only once, set reloadStep to 0, so that its old kid ends first'
         : ''
-    return new KidError(`reload failed: ${whyNotUp(this.#last, slow)}${hint}; ${now}`)
+    return new KidError(
+      `reload failed: ${whyNotUp(this.#culprit ?? this.#last, slow)}${hint}; ${now}`,
+    )
   }
 }
 

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
 import pTimeout from 'p-timeout'
 import { oldestHeld } from '../../core/listeners/overload.js'
+import { isInUnit } from '../../core/units/members.js'
 import { type PreforkdError, reasonOf, SystemError, UsageError } from '../../errors.js'
 import {
   formatListenAddress,
@@ -198,11 +199,12 @@ export class Life {
 
   /** A kid is up. */
   onUp(kid: number): void {
-    // It serves nobody.
-    if (this.parent?.state.kids.get(kid)?.isApart) return
-    this.#upKids++
+    const record = this.parent?.state.kids.get(kid)
+    // A unit comes up as a whole, its workers first, and is all that the pool has.
+    const isComplete = record !== undefined && isInUnit(record)
+    if (record?.unit === undefined || this.#upKids === 0) this.#upKids++
     if (this.delay.isOn) this.parent?.notify('closing', kid)
-    if (this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
+    if (isComplete || this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
   }
 
   /** Every kid is gone, and the parent has ended. */

@@ -63,6 +63,13 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
     log: ({ kid, detail }) => ['warn', { kid }, `kid ${kid} ${detail}, so it is asked to end`],
     act: ({ kid }, { life }) => life.deaths.onTooSlow(kid),
   },
+  unitFailed: {
+    log: ({ kid, worker }) => {
+      const who = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
+      return ['warn', { kid }, `kid ${kid} is asked to end: ${who} crashed during the start`]
+    },
+    act: ({ worker }, { life }) => life.deaths.blame(worker),
+  },
   unserved: {
     log: ({ listener }, life) => {
       const at = addressOf(life, listener)

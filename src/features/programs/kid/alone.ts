@@ -55,7 +55,7 @@ function bindAlone(): void {
  * Lets each kid open the same port for datagrams. Linux gives them to the kid that has opened it last, so a reload moves them
  * to a new kid. In a cluster, the primary would open the port for all.
  */
-function shareDatagrams(): void {
+export function shareDatagrams(): void {
   const { createSocket } = dgram
   dgram.createSocket = ((first: dgram.SocketType | dgram.SocketOptions, onMessage) => {
     const options = typeof first === 'string' ? { type: first } : first

@@ -3,22 +3,18 @@
 import cluster from 'node:cluster'
 import { Socket as DatagramSocket } from 'node:dgram'
 import type { EventEmitter } from 'node:events'
-import { syncBuiltinESMExports } from 'node:module'
 import { Server, Socket } from 'node:net'
-import { resolve } from 'node:path'
 import { firstLine } from '../../../errors.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ChannelError } from '../../messages/ipc/errors.js'
 import {
   dismissType,
-  forkType,
   listensType,
   type MemberNews,
   type MemberRole,
   memberType,
   saidBy,
   saidTo,
-  type Wish,
 } from '../cluster.js'
 import { pretendCluster } from './alone.js'
 import { Members, whenHeard } from './members.js'
@@ -35,8 +31,6 @@ export interface ClusterEvents {
   ready(): void
   /** The program wants to leave the cluster. */
   leave(): void
-  /** The program forks for the first time, so it looks after the other kids, and serves nobody as one of them. */
-  forks(): void
 }
 
 /** How many messages may wait until the program listens for them. */
@@ -46,7 +40,6 @@ export class ProgramCluster {
   readonly #role: Role
   readonly #events: ClusterEvents
   readonly #members: Members | undefined
-  readonly #wishes: Wish[] = []
   readonly #heard = new Set<boolean>()
   /** Messages to which nobody has listened yet. */
   readonly #unheard: unknown[] = []
@@ -66,30 +59,29 @@ export class ProgramCluster {
     whenHeard(own, () => this.#listen(false))
     if (!isPrimary) return
     whenHeard(cluster, () => this.#listen(true))
-    this.#members = new Members(id, {
+    this.#members = new Members({
       send: (to, args) => this.#send(`${saidTo}${to}`, args),
       dismiss: (which) => this.#tell(dismissType, which),
       listens: () => this.#listen(true),
     })
-    Reflect.set(cluster, 'fork', (env?: object) => this.#fork(env))
-    syncBuiltinESMExports()
   }
 
-  /** Settles when the parent knows how the program wants its kids. Then they may start. */
-  async wish(): Promise<void> {
-    // The program forks several at once.
-    await new Promise(setImmediate)
-    await this.#role.channel?.ask(forkType, this.#wishes.splice(0))
+  /** The program forks, so its cluster is the real one from now on. Only `process.send` stays. */
+  dissolve(): void {
+    this.#hasForked = true
+    this.#members?.clear()
+    Reflect.deleteProperty(cluster, 'worker')
   }
 
   #hear(type: string, data: unknown): void {
+    if (this.#hasForked) return
     if (type === memberType) this.#members?.take(data as MemberNews)
     else if (type.startsWith(saidTo)) this.#emit(data)
     else if (type.startsWith(saidBy)) {
       const from = Number(type.slice(saidBy.length))
       this.#members?.hear(from, data)
-      // Who forks hears the others by its cluster alone. So does everybody for pm2's 'ready'.
-      if (from !== this.#role.id && !this.#hasForked && data !== 'ready') this.#emit(data)
+      // pm2's 'ready' is for the primary's cluster alone.
+      if (from !== this.#role.id && data !== 'ready') this.#emit(data)
     }
   }
 
@@ -152,16 +144,6 @@ export class ProgramCluster {
         for (const message of this.#unheard.splice(0)) this.#emit(message)
       })
     }
-  }
-
-  #fork(env: object = {}): unknown {
-    const { exec, args } = cluster.settings
-    const texts = Object.entries(env).map(([name, value]) => [name, String(value)])
-    this.#wishes.push({ env: Object.fromEntries(texts), exec: exec && resolve(exec), args })
-    if (this.#hasForked) void this.wish().catch(() => {})
-    else this.#events.forks()
-    this.#hasForked = true
-    return this.#members?.fork()
   }
 }
 

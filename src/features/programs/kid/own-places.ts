@@ -4,21 +4,13 @@ import type { ListenOptions, Server } from 'node:net'
 import { resolve } from 'node:path'
 import type { Inheritance } from '../../../kid/kernel/loop/inheritance.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
-import {
-  mayGiveMore,
-  read,
-  setCloseOnExec,
-  waitUntil,
-  wholeWrite,
-  write,
-} from '../../../system/descriptors.js'
+import { setCloseOnExec } from '../../../system/descriptors.js'
 import { describeDescriptor, placeOfDescriptor } from '../../../system/sockets/socket-name.js'
 import { formatPlaceQuestion, type PlaceAnswer, type PlaceQuestion } from '../places.js'
 import type { Asked } from './asked.js'
 import type { Claim, Claims, Place } from './places.js'
+import { requestSync } from './request-channel.js'
 
-/** How long, in milliseconds, one wait for the answer lasts. There is always another, unless the parent is dead. */
-const patience = 1_000
 /** The answer of a parent that has died. The kid ends in a moment. */
 const noAnswer: PlaceAnswer = { type: 'alone' }
 
@@ -118,17 +110,7 @@ export class OwnPlaces implements Claims {
 
   /** Blocks until the parent has answered: `server.address()` must be right as soon as `listen()` has returned. */
   #ask(question: PlaceQuestion): PlaceAnswer {
-    const [questionFd, answerFd] = this.#settings.pipes
-    write(questionFd, Buffer.from(formatPlaceQuestion(question)))
-    const buffer = Buffer.allocUnsafe(wholeWrite)
-    let line = ''
-    while (!line.endsWith('\n')) {
-      if (waitUntil(answerFd, 'readable', patience) !== 'ready') continue
-      const bytes = read(answerFd, buffer)
-      if (bytes > 0) line += buffer.toString('latin1', 0, bytes)
-      else if (!mayGiveMore(bytes)) return noAnswer
-    }
-    return JSON.parse(line)
+    return requestSync<PlaceAnswer>(this.#settings.pipes, formatPlaceQuestion(question)) ?? noAnswer
   }
 }
 

@@ -41,6 +41,18 @@ export interface Claims {
   readonly patience: number
 }
 
+/** For a worker that is forked while its unit drains: its servers listen, and get no clients. */
+export const noClaims: Claims = {
+  areOpened: true,
+  areComplete: true,
+  patience: 0,
+  missing: [],
+  claim: () => [],
+  forExport: () => ({ port: 0 }),
+  release() {},
+  dropMissing() {},
+}
+
 /** The claims on the listeners of a kid. */
 export class KidClaims implements Claims {
   readonly areOpened = false

@@ -2,6 +2,7 @@
 
 import { EventEmitter, once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
+import { syncBuiltinESMExports } from 'node:module'
 import type { Server, Socket } from 'node:net'
 import { type Held, slotOf } from '../../../kid/kernel/contract.js'
 import type {
@@ -22,6 +23,10 @@ import { type HttpLimits, httpLimits } from '../../http/limits/limits.js'
 import { whoSeeServers } from '../../http/notes.js'
 import { attach } from '../../http/server/attach.js'
 import { encrypts, httpKindOf, speaksHttp } from '../../http/server/kinds.js'
+import type { InheritedListener } from '../unit/kid/member.js'
+import { UnitPrimary } from '../unit/kid/primary.js'
+import { UnitWorker } from '../unit/kid/worker.js'
+import { shareDatagrams } from './alone.js'
 import { AppConnection } from './app-connection.js'
 import { ProgramCluster, type Role } from './cluster.js'
 import { listenFor, programOf } from './exported.js'
@@ -43,11 +48,12 @@ const off = Number.POSITIVE_INFINITY
 
 /** A program whose servers get the connections of this kid. There is one in a process, made before the program runs. */
 export class App {
-  readonly cluster: ProgramCluster
+  /** What the program takes for node:cluster, unless it is a worker of the real one. */
+  readonly #cluster: ProgramCluster | undefined
+  readonly #primary: UnitPrimary | undefined
+  readonly #worker: UnitWorker | undefined
   /** What the program does. `complete`: it listens everywhere, or has had its time for that. */
-  readonly #news = new EventEmitter<Record<'listens' | 'complete' | 'ready' | 'forked', []>>()
-  /** Settles when the program has forked, and the parent knows what it wants. Then it serves nobody, and other kids may start. */
-  readonly #forked = once(this.#news, 'forked')
+  readonly #news = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
   /** What the program exports, if that is served. */
   #exported: LoadedModule | undefined
   readonly #own: OwnKid
@@ -74,7 +80,7 @@ export class App {
   readonly #connects: (() => boolean) | undefined
 
   /** Takes over the servers of this process. */
-  constructor(own: OwnKid, claims: Claims, role: Role) {
+  constructor(own: OwnKid, claims: Claims, role: Role, inherited: readonly InheritedListener[]) {
     this.#own = own
     this.#claims = claims
     this.#role = role
@@ -86,19 +92,31 @@ export class App {
     this.#servers = new Servers(claims, {
       listening: (listening) => this.#onListening(listening),
       closed: (listening) => this.#onClosed(listening),
-      alone: (place) => {
+      alone: (place, server, asked) => {
+        const worker = this.#worker
+        if (worker) server.once('listening', () => worker.onListening(server, asked))
         // A program that opens ports for its clients, as FTP does, knows that they are its own.
-        if (this.#serves || this.#hasForked || claims.areOpened || !this.#hasClients) return
+        if (this.#serves || claims.areOpened || !this.#hasClients) return
         process.stderr.write(
           `the program also listens on ${place}, which only one kid can open: add it to listen\n`,
         )
       },
     })
-    this.cluster = new ProgramCluster(role, {
-      ready: () => this.#news.emit('ready'),
+    if (this.#settings.primaryPid !== undefined) {
+      shareDatagrams()
+      syncBuiltinESMExports()
+      this.#worker = new UnitWorker(own, inherited, () => this.#servers.all)
+      return
+    }
+    this.#cluster = new ProgramCluster(role, {
+      ready: () => {
+        this.#primary?.onReady()
+        this.#news.emit('ready')
+      },
       leave: () => this.#recycle(),
-      forks: () => this.#fork(),
     })
+    if (this.#settings.unitPipes === undefined) return
+    this.#primary = new UnitPrimary(own, inherited, () => this.#onFirstFork())
   }
 
   /**
@@ -109,12 +127,16 @@ export class App {
     await this.#handle((socket, kid) => this.#begin(socket as ConnectionSocket, kid))
     for (const { server } of this.#byPlace.values()) this.#prepare(server)
     let startJob = () => {}
-    if (!this.#hasClients) {
+    if (this.#worker !== undefined) {
+      // Its unit waits for ports and for 'ready'.
+      await this.#worker.loaded(() => this.#byPlace.size > 0)
+      this.#news.emit('ready')
+    } else if (!this.#hasClients) {
       await programOf(process.argv[1] ?? '', this.#own.load)
       // Under node, the processes that it has forked would keep a primary alive.
       startJob = exitWhenIdle(this.#own, this.#connects?.() === true, () => this.#hasForked)
     } else if (this.#byPlace.size === 0) this.#serveExport().catch(complain)
-    if (!this.#claims.areComplete && !this.#hasForked) {
+    if (!this.#claims.areComplete && !this.#isInUnit) {
       if (this.#byPlace.size > 0) this.#awaitMore()
       await once(this.#news, 'complete')
     }
@@ -129,15 +151,20 @@ export class App {
         this.#isUp = true
         this.#work?.onUp()
         startJob()
-        void this.#forked.then(() => this.#own.tell({ type: 'primary' }))
-        return !this.#hasForked
+        this.#onServersChanged()
       },
-      finish: async () => (this.#isUp ? this.#work?.finish() : undefined),
+      // The timers of a primary without clients are not work that follows a response.
+      finish: async () =>
+        this.#isUp && (this.#serves || !this.#hasForked) ? this.#work?.finish() : undefined,
     }
   }
 
   get #settings() {
     return this.#own.inheritance.settings
+  }
+
+  get #isInUnit(): boolean {
+    return this.#hasForked || this.#worker !== undefined
   }
 
   /** If not, the program is up when its module has run to its end. */
@@ -155,13 +182,15 @@ export class App {
     }
   }
 
-  /** The program looks after the other kids. From now on it has only what it opens itself. */
-  #fork(): void {
+  /** The real node:cluster takes over. The parent decides when the unit is up. */
+  #onFirstFork(): void {
     this.#hasForked = true
-    this.#servers.openAll()
+    this.#cluster?.dissolve()
+    clearTimeout(this.#more)
+    if (!this.#claims.areOpened && !this.#settings.isTrial) this.#servers.claimExactly(!this.#isUp)
+    this.#onServersChanged()
     this.#news.emit('complete')
     this.#news.emit('ready')
-    this.cluster.wish().then(() => this.#news.emit('forked'), complain)
   }
 
   /** If the program exports something instead of listening, serves that: a function gets the connections, an app listens. */
@@ -243,8 +272,11 @@ export class App {
       if (port !== undefined) this.#ports.add(port)
     }
     if (this.#handling !== undefined) this.#prepare(server)
+    this.#onServersChanged()
+    this.#worker?.onListening(server, asked)
     this.#news.emit('listens')
     clearTimeout(this.#more)
+    if (this.#isInUnit) return
     if (this.#claims.areComplete) this.#news.emit('complete')
     else if (!this.#isUp) this.#awaitMore()
   }
@@ -282,11 +314,23 @@ export class App {
 
   #onClosed({ places }: Listening): void {
     for (const { number } of places) this.#byPlace.delete(number)
-    if (this.#byPlace.size > 0 || !this.#isUp) return
+    this.#onServersChanged()
+    if (this.#byPlace.size > 0 || !this.#isUp || this.#isInUnit) return
     // A kid whose program listens nowhere is of no use.
     void this.#listensAgain().then((again) => {
-      if (!again) this.#recycle()
+      if (!again && !this.#hasForked) this.#recycle()
     })
+  }
+
+  #onServersChanged(): void {
+    const member = this.#worker ?? this.#primary
+    member?.onServersChanged((listener) => this.#listeningAt(listener) !== undefined)
+    if (!this.#isInUnit || this.#worker?.mustEnd) return
+    // As under `node`, a process of a unit exits when nothing keeps it alive. The IPC channel keeps a
+    // worker, and a job stays so that it is not run again.
+    const { commands } = this.#own.loop
+    if (this.#hasForked && (this.#byPlace.size > 0 || !this.#hasClients)) commands.ref()
+    else commands.unref()
   }
 
   #recycle(): void {

@@ -9,7 +9,7 @@ import { admit } from '../../handlers/sockets/server-settings.js'
 import { asPrimary } from './alone.js'
 import type { AppConnection } from './app-connection.js'
 import { type Asked, askedOf } from './asked.js'
-import type { Claims, Place } from './places.js'
+import type { Claim, Claims, Place } from './places.js'
 
 /** A server of the program that listens. */
 export interface Listening {
@@ -25,7 +25,7 @@ export interface ServerEvents {
   listening(listening: Listening): void
   closed(listening: Listening): void
   /** The program listens on a place for which there is no listener. Node.js opens it, in each kid. */
-  alone(place: string): void
+  alone(place: string, server: Server, asked: Asked): void
 }
 
 /** The methods of Node.js, for servers that have no listener of ours. */
@@ -42,8 +42,8 @@ export class Servers {
   readonly #listening = new Map<Server, Listening>()
   /** How many connections of the kid each server has. It may have closed, or listen again. */
   readonly #connections = new Map<Server, number>()
-  /** Whether Node.js opens all places from now on. */
-  #opensAll = false
+  /** Whether a server gets only a listener with the very port or path that it asks for. */
+  #isExact = false
 
   /** Replaces the methods, for the whole process. Call it before the program runs. */
   constructor(claims: Claims, events: ServerEvents) {
@@ -96,13 +96,24 @@ export class Servers {
     })
   }
 
-  /** Has Node.js open all places where the program listens, because the connections of the kid's listeners are not for it. */
-  openAll(): void {
-    this.#opensAll = true
-    for (const listening of [...this.#listening.values()]) {
+  /**
+   * From now on, Node.js opens what the option `listen` does not name. Otherwise a private server of
+   * a primary would get the clients of its workers. `reopens`: also what listens already.
+   */
+  claimExactly(reopens: boolean): void {
+    this.#isExact = true
+    for (const listening of reopens ? [...this.#listening.values()] : []) {
+      const { server, asked, places } = listening
+      if (isExact(asked, places)) continue
       this.#release(listening, true)
-      openAlone(listening.server, listening.asked)
+      this.#events.alone(asked.path ?? `port ${asked.port}`, server, asked)
+      openAlone(server, asked)
     }
+  }
+
+  /** The servers that listen at listeners of the kid. */
+  get all(): Server[] {
+    return [...this.#listening.keys()]
   }
 
   /** Prepares a connection for a server, or drops it if that has as many as it wants. Returns whether the server gets it. */
@@ -135,10 +146,9 @@ export class Servers {
       return
     }
     const isTaken = [...this.#listening.values()].some((other) => isSamePlace(asked, other.asked))
-    const claim = () => (this.#opensAll ? 'alone' : this.#claims.claim(asked, server))
-    const places = isTaken ? { code: 'EADDRINUSE' } : claim()
+    const places = isTaken ? { code: 'EADDRINUSE' } : this.#claim(asked, server)
     if (places === 'alone') {
-      this.#events.alone(asked.path ?? `port ${asked.port}`)
+      this.#events.alone(asked.path ?? `port ${asked.port}`, server, asked)
       openAlone(server, asked)
       return
     }
@@ -156,6 +166,14 @@ export class Servers {
       this.#events.listening(listening)
       server.emit('listening')
     })
+  }
+
+  #claim(asked: Asked, server: Server): Claim {
+    const claim = this.#claims.claim(asked, server)
+    if (!this.#isExact || claim === 'alone' || 'code' in claim || isExact(asked, claim))
+      return claim
+    this.#claims.release(claim, true)
+    return 'alone'
   }
 
   #close(server: Server, ours?: Listening, callback?: (error?: Error) => void): void {
@@ -177,6 +195,10 @@ export class Servers {
     if (server.listening || this.#connections.has(server)) return
     process.nextTick(() => server.emit('close'))
   }
+}
+
+function isExact({ path, port }: Asked, places: readonly Place[]): boolean {
+  return places.every((place) => (path === undefined ? place.port === port : place.path === path))
 }
 
 /** Has Node.js open the place that a server has asked for. */

@@ -4,10 +4,9 @@ import type { Address } from 'node:cluster'
 import type { ToldEffect } from '../../../core/events.js'
 import { primaryOf } from '../../../core/kids/primary.js'
 import type { SocketAddress } from '../../../options/listen-address.js'
-import type { Options } from '../../../options/registry.js'
 import type { KidEnd } from '../../../parent/kids/kid-process.js'
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
-import type { KidNumbers, WantedKid } from '../../../parent/kids/spawn/wanted-kid.js'
+import type { WantedKid } from '../../../parent/kids/spawn/wanted-kid.js'
 import type { Attached } from '../../../parent/loop/attached.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import type { ServerMessages } from '../../messages/in-parent.js'
@@ -15,7 +14,6 @@ import type { Channel } from '../../messages/ipc/channel.js'
 import type { Frame } from '../../messages/ipc/frames.js'
 import {
   dismissType,
-  forkType,
   listensType,
   type MemberNews,
   type MemberRole,
@@ -25,8 +23,8 @@ import {
   saidTo,
   ticketsType,
 } from '../cluster.js'
+import { hasPrimary } from '../options.js'
 import { Tickets } from './tickets.js'
-import { Wishes } from './wishes.js'
 
 /** How much of a message is shown, in characters. */
 const shown = 60
@@ -37,7 +35,6 @@ export class Cluster implements Attached {
   /** Kids whose programs listen for the messages of others, and those that do so as the primary. */
   readonly #listeners = new Set<number>()
   readonly #primaries = new Set<number>()
-  readonly #wishes = new Wishes()
   readonly #tickets = new Tickets()
   readonly #pids = new Map<number, number>()
   #hasWarned = false
@@ -58,14 +55,10 @@ export class Cluster implements Attached {
     return (options ?? this.#server.options).serves.kind === 'app'
   }
 
-  optionsFor(options: Options, numbers: KidNumbers): Options {
-    return this.#wishes.optionsFor(options, numbers)
-  }
-
   forKid({ options, numbers }: WantedKid): KidPart | undefined {
-    if (options.serves.kind !== 'app') return undefined
+    if (options.serves.kind !== 'app' || numbers.workerOf !== undefined) return undefined
     const { number: id, index, isPrimary = false } = numbers
-    const member: MemberRole = { id, isPrimary, env: this.#wishes.envFor(numbers) }
+    const member: MemberRole = { id, isPrimary: isPrimary && hasPrimary(options) }
     return {
       env: () => ({
         // Programs that ran under pm2 tell their processes apart by this.
@@ -75,19 +68,11 @@ export class Cluster implements Attached {
     }
   }
 
-  forget(generation: number): void {
-    this.#wishes.forget(generation)
-  }
-
   /** Answers what a kid asks of the cluster. */
   #connect(kid: number, channel: Channel): void {
     channel.answer(listensType, (asPrimary) => {
       if (asPrimary !== true) this.#listeners.add(kid)
       else if (this.#kid(kid)?.isPrimary) this.#primaries.add(kid)
-    })
-    channel.answer(forkType, (wishes) => {
-      const { isPrimary, generation = 0 } = this.#kid(kid) ?? {}
-      if (isPrimary) this.#wishes.take(generation, wishes)
     })
     channel.answer(ticketsType, (said) => {
       return this.#tickets.take(this.#kid(kid)?.generation ?? 0, said)
@@ -155,12 +140,13 @@ export class Cluster implements Attached {
   }
 
   /**
-   * A message for the primary. If that serves like the others, all others get it too, except for
-   * pm2's 'ready', which is meant for the process manager.
+   * A message for the primary. All others get it too, except for pm2's 'ready', which is meant for
+   * the process manager. A primary that has forked is in a cluster of its own.
    */
   #all(kid: number, data: unknown): number[] {
+    if (this.#kid(kid)?.unit !== undefined) return []
     const primary = this.#primaryFor(kid)
-    const isPlain = primary?.isApart !== true && data !== 'ready'
+    const isPlain = data !== 'ready'
     return [...this.#channels.keys()].filter(
       (other) =>
         (other === primary?.number && this.#primaries.has(other)) ||

@@ -4,6 +4,7 @@ import type { Kid } from '../../../core/kids/kid-record.js'
 import { minPortWaitMs, portWaitMs } from '../../../core/listeners/program-places.js'
 import type { KidNumber, ListenerNumber } from '../../../core/numbers.js'
 import { hasClosedAll, listenerOf, type State } from '../../../core/scoreboard.js'
+import { isWorker, workersOf } from '../../../core/units/members.js'
 import type { ListenError } from '../../../errors.js'
 import {
   formatListenAddress,
@@ -15,6 +16,7 @@ import {
 import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
 import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
 import { firstListener } from '../../../parent/kids/spawn/server-command.js'
+import type { KidNumbers } from '../../../parent/kids/spawn/wanted-kid.js'
 import type { Parent } from '../../../parent/loop/parent.js'
 import { identityOf } from '../../../system/processes/identity.js'
 import { readOrEmpty } from '../../../system/processes/proc.js'
@@ -51,14 +53,15 @@ export class ProgramPlaces {
   }
 
   /** What a kid gets that is started now. */
-  forKid(kid: KidNumber, open: OpenPipe): KidPart {
+  forKid({ number: kid, workerOf }: KidNumbers, open: OpenPipe): KidPart {
     const { kidFds, ...pipes } = pipesForPlaces(
       open,
       (question) => this.#ask(kid, question),
       (detail) => this.#parent.tell({ type: 'broke', kid, detail }),
     )
-    const { free } = this.sockets
-    const usual = this.#usual()
+    // A worker gets the sockets of its primary, and its unit waits for the usual ports.
+    const free = workerOf === undefined ? this.sockets.free : []
+    const usual = workerOf === undefined ? this.#usual() : []
     const { state } = this.#parent
     const waits = usual.map((number) => portWaitMs(listenerOf(state, number)))
     return {
@@ -86,10 +89,12 @@ export class ProgramPlaces {
 
   /** The listeners that all kids serve which are up. The program of one more kid will probably ask for them too. */
   #usual(): ListenerNumber[] {
-    const { kids } = this.#parent.state
-    const up = [...kids.values()].filter(({ stage, isApart }) => stage === 'up' && !isApart)
+    const { state } = this.#parent
+    const up = [...state.kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
     if (up.length === 0) return []
-    return this.#listeners((_, number) => up.every(({ listensAt }) => listensAt?.has(number)))
+    const serves = (kid: Kid, number: ListenerNumber) =>
+      [kid, ...workersOf(state, kid)].some(({ listensAt }) => listensAt?.has(number))
+    return this.#listeners((_, number) => up.every((kid) => serves(kid, number)))
   }
 
   /** The numbers of the listeners that are so. Those that programs have closed are no longer open. */
@@ -253,7 +258,7 @@ export function portWaitInReload(
   { kids, generations }: State,
   waitMs = minPortWaitMs,
 ): number | undefined {
-  const up = [...kids.values()].filter(({ stage, isApart }) => stage === 'up' && !isApart)
+  const up = [...kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
   const newest = generations.canary?.generation ?? generations.current
   // The kid of a promoted canary is replaced like an old one.
   const isOld = ({ generation, outgoing }: Kid) => generation !== newest || outgoing === 'reload'

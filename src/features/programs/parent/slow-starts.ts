@@ -17,8 +17,9 @@ export function nameSlowStarts(server: Preforker): Attached {
     look() {
       const { parent, log, options } = server
       if (parent === undefined || options.serves.kind !== 'app') return
-      for (const { number: kid, stage, since } of parent.state.kids.values()) {
+      for (const { number: kid, stage, since, workerOf } of parent.state.kids.values()) {
         if (stage !== 'pending' || performance.now() - since < usual || named.has(kid)) continue
+        if (workerOf !== undefined) continue
         named.add(kid)
         const pid = parent.pidOf(kid)
         const open = pid === undefined ? [] : openedBy(pid)

@@ -8,7 +8,7 @@ import { setCloseOnExec } from '../../../system/descriptors.js'
 import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 
 /** The first inherited listener has this descriptor, as LISTEN_FDS says. */
-const firstListener = 3
+const usualFirstListener = 3
 
 export type Inheritance = Readonly<ReturnType<typeof takeInheritance>>
 
@@ -24,6 +24,7 @@ export function takeInheritance(env: NodeJS.ProcessEnv) {
   const count = Number(take(env, names.listenFds))
   const listenerNames = take(env, names.listenFdNames).split(':')
   const settings = decodeKidSettings(take(env, kidSettingsName), env)
+  const { firstListenerFd: firstListener = usualFirstListener } = settings
   const number = Number(take(env, names.kid))
   const statusFd = Number(take(env, names.statusFd))
   // For kids in other languages.

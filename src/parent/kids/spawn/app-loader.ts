@@ -1,6 +1,6 @@
 /** The module that Node.js preloads to turn the process of an app into a kid. */
 
-import { commonJsEntryMark } from '../../../protocol/kid-settings.js'
+import { commonJsEntryMark, primaryPidName } from '../../../protocol/kid-settings.js'
 
 /*
  * It is a `data:` URL for `--import`, because nothing else runs before an app without a file on
@@ -22,7 +22,8 @@ const imports = `
   const entry = process.argv[1] ?? ''
   const flags = [...process.execArgv, ...(process.env.NODE_OPTIONS ?? '').split(/[ "]/)]
   const count = (name) => flags.filter((flag) => name.test(flag.replaceAll('_', '-'))).length
-  const isKid = isMainThread && process.env.LISTEN_PID === String(process.pid)`
+  const isWorker = process.env.${primaryPidName} === String(process.ppid)
+  const isKid = isMainThread && (isWorker || process.env.LISTEN_PID === String(process.pid))`
 
 /** Whether plain `node` would use the ESM loader too. One `--import` is this module. */
 const usesEsmLoader = `

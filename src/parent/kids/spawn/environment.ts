@@ -41,8 +41,7 @@ export function environmentOf(
   inKid: InKid,
   identity: Identity | undefined,
 ): NodeJS.ProcessEnv {
-  const { options, listeners, numbers, release } = wanted
-  const serves = servesOf(wanted)
+  const { options, release } = wanted
   const env: NodeJS.ProcessEnv = { ...inheritedOf(parentEnvironment(release), identity) }
   for (const part of parts) Object.assign(env, part.env?.(inKid))
   for (const [name, value] of Object.entries(options.env)) {
@@ -53,6 +52,18 @@ export function environmentOf(
   if (env.NODE_OPTIONS !== undefined) {
     env.NODE_OPTIONS = pinNodeOptions(env.NODE_OPTIONS, kidsDirectory(release), release.paths.pin)
   }
+  return { ...env, ...kidVariables(wanted, parts, inKid) }
+}
+
+/** The variables that tell a kid who it is, what it has inherited, and its settings. */
+export function kidVariables(
+  wanted: WantedKid,
+  parts: readonly KidPart[],
+  inKid: InKid,
+): Record<string, string> {
+  const { listeners, numbers } = wanted
+  const serves = servesOf(wanted)
+  const env: Record<string, string> = {}
   env[names.kid] = String(numbers.number)
   env[names.index] = String(numbers.index)
   env[names.generation] = String(numbers.generation)

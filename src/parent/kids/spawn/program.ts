@@ -37,13 +37,16 @@ export function programOf(wanted: WantedKid, added: readonly string[], fd: numbe
 
 /** What Node.js is to run: our program, or before a program that listens by itself what makes its process our kid. */
 function ourArguments(serves: OwnServes, path: string, fd: number | undefined): readonly string[] {
-  if (serves.kind === 'app') {
-    const loader =
-      fd === undefined
-        ? loaderOfFile(pathToFileURL(path).href)
-        : loaderOfDescriptor(pathOfDescriptor(fd))
-    return ['--import', loader, serves.path, ...serves.args]
-  }
+  if (serves.kind === 'app') return [...preloadFlags(fd), serves.path, ...serves.args]
   // Node.js would look for the name of a file that may have none. The kid takes the flag away from its own processes.
   return fd === undefined ? [path] : ['--preserve-symlinks-main', pathOfDescriptor(fd), path]
+}
+
+/** The flags of Node.js that make the process of an app our kid. `fd` is as in `programOf`. */
+export function preloadFlags(fd: number | undefined): readonly string[] {
+  const loader =
+    fd === undefined
+      ? loaderOfFile(pathToFileURL(builtFile('kid/app.js')).href)
+      : loaderOfDescriptor(pathOfDescriptor(fd))
+  return ['--import', loader]
 }

@@ -13,6 +13,8 @@ export interface KidNumbers {
   readonly generation: number
   /** Whether a program that listens is to be the primary of its cluster. */
   readonly isPrimary?: boolean
+  /** The kid whose program forks this one. */
+  readonly workerOf?: number
 }
 
 /** The kid to start. */

@@ -1,6 +1,7 @@
 /** Tracks the child processes that a program starts for its requests. */
 
 import type { ChildProcess } from 'node:child_process'
+import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
 import { isUnreferenced, watchRefs } from './refs.js'
 
@@ -34,7 +35,9 @@ export class ChildProcesses {
   }
 
   #track(child: ChildProcess): void {
-    if (child.pid === undefined) return
+    // The workers of a primary end after it has finished its work.
+    const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
+    if (child.pid === undefined || isWorker) return
     this.#running.set(child, performance.now())
     const forget = () => this.#running.delete(child)
     child.once('close', forget)

@@ -1,0 +1,223 @@
+/** The first kid of a program. From its first `cluster.fork()` on, it is the primary of a unit. */
+
+import type { ChildProcess } from 'node:child_process'
+import cluster, { type Worker } from 'node:cluster'
+import { randomUUID } from 'node:crypto'
+import { syncBuiltinESMExports } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { KidError } from '../../../../errors.js'
+import type { KidListener } from '../../../../kid/kernel/handler/handler.js'
+import type { OwnKid } from '../../../../kid/life/own-kid.js'
+import { close, setNonBlocking } from '../../../../system/descriptors.js'
+import { ConnectionSocket } from '../../../handlers/sockets/connection-socket.js'
+import { socketNameOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
+import { acceptFrom, duplicate, listenAt } from '../system/rendezvous.js'
+import { type InheritedListener, internalCmd, onInternalMessage, UnitMember } from './member.js'
+import { protectSocketFiles } from './socket-files.js'
+import { type InheritedFds, spawnWorker, stdioOfWorker } from './worker-spawn.js'
+
+/** How often a primary that drains checks its workers. */
+const pollIntervalMs = 20
+
+/** What the primary knows of a worker that it has not reaped yet. */
+interface WorkerState {
+  /** Its NODE_APP_INSTANCE. */
+  readonly instance: string
+  hasListened: boolean
+  isDrained: boolean
+}
+
+export class UnitPrimary extends UnitMember {
+  hasForked = false
+  readonly #onFirstFork: () => void
+  readonly #workers = new Map<Worker, WorkerState>()
+  readonly #shared: Readonly<Record<string, number>>
+  #isServed: (listener: KidListener) => boolean = () => false
+  #forks = 0
+  #saidReady = false
+
+  /** Call it before the program runs, and before other features close their descriptors. */
+  constructor(kid: OwnKid, inherited: readonly InheritedListener[], onFirstFork: () => void) {
+    super(kid, inherited)
+    this.#onFirstFork = onFirstFork
+    const { settings } = kid.inheritance
+    const { sharedWithWorkers = [] } = settings
+    this.#shared = Object.fromEntries(
+      sharedWithWorkers.map((name) => [name, duplicate(Reflect.get(settings, name))]),
+    )
+    protectSocketFiles(this.inherited)
+    Reflect.set(cluster, 'fork', (env?: object) => this.#fork(env))
+    syncBuiltinESMExports()
+  }
+
+  /** The program has opened or closed a server. */
+  onServersChanged(isServed: (listener: KidListener) => boolean): void {
+    this.#isServed = isServed
+    if (this.hasForked) this.reportServed(isServed)
+  }
+
+  /** The program has called `process.send('ready')`. */
+  onReady(): void {
+    this.#saidReady = true
+    if (this.hasForked) this.request({ type: 'ready', kid: this.kid.inheritance.number })
+  }
+
+  #fork(env: object | undefined): Worker {
+    const isFirst = !this.hasForked
+    if (isFirst) this.#begin()
+    const index = this.#freeIndex()
+    const { plan, pipes } = this.#connectWorker(index)
+    if (isFirst && this.#saidReady) this.onReady()
+    const variables = { NODE_APP_INSTANCE: String(index), ...env }
+    let worker: Worker
+    try {
+      worker = spawnWorker(plan, pipes, this.#inheritedFds(), variables)
+    } catch (error) {
+      this.#reportExit(plan.kid, { code: null, signal: null, isCrash: false, isReplaced: false })
+      throw error
+    } finally {
+      for (const fd of pipes) close(fd)
+    }
+    this.#forks++
+    this.#watch(worker, plan.kid, String(variables.NODE_APP_INSTANCE))
+    return worker
+  }
+
+  #begin(): void {
+    this.#onFirstFork()
+    this.hasForked = true
+    this.kid.beforeEndSignal = (hasHandler) => this.#endWorkers(hasHandler)
+    this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
+    this.reportServed(this.#isServed)
+  }
+
+  /** A long canary begins at its own index, so that it has no instance 0. */
+  #freeIndex(): number {
+    // Programs fork a replacement as soon as a worker has disconnected.
+    const staying = [...this.#workers].filter(
+      ([worker]) => worker.isConnected() && !worker.exitedAfterDisconnect && !worker.process.killed,
+    )
+    let { index } = this.kid.inheritance
+    while (staying.some(([, { instance }]) => instance === String(index))) index++
+    return index
+  }
+
+  /** Registers a worker with the parent, and accepts its pipes. @throws KidError, SystemError */
+  #connectWorker(index: number): { plan: WorkerPlan; pipes: number[] } {
+    const socket = randomUUID()
+    const listener = listenAt(socketNameOf(socket))
+    const firstFd = stdioOfWorker().length
+    const { plan, error } = this.request({
+      type: 'fork',
+      socket,
+      firstFd,
+      index,
+      listeners: this.served,
+    })
+    const pipes: number[] = []
+    try {
+      if (plan === undefined)
+        throw new KidError(`cannot fork a worker: ${error ?? 'the server has stopped'}`)
+      for (const { fd, isNonBlocking } of plan.pipes) {
+        const pipe = acceptFrom(listener, this.kid.inheritance.settings.parent)
+        pipes[fd - firstFd] = pipe
+        setNonBlocking(pipe, isNonBlocking)
+      }
+      return { plan, pipes }
+    } catch (error) {
+      for (const fd of Object.values(pipes)) close(fd)
+      if (plan !== undefined) this.#reportExit(plan.kid, notSpawned)
+      throw error
+    } finally {
+      close(listener)
+    }
+  }
+
+  #inheritedFds(): InheritedFds {
+    const shared = this.#shared
+    // A kid that drains has closed its listeners.
+    if (this.kid.parts.signal.aborted) return { listeners: undefined, spares: {}, shared }
+    const spares = this.kid.inheritance.settings.places?.spares ?? {}
+    return { listeners: this.inherited, spares, shared }
+  }
+
+  #watch(worker: Worker, kid: number, instance: string): void {
+    const child = worker.process
+    if (child.pid === undefined) {
+      this.#reportExit(kid, notSpawned)
+      return
+    }
+    this.request({ type: 'spawned', kid, pid: child.pid })
+    const state = { instance, hasListened: false, isDrained: false }
+    this.#workers.set(worker, state)
+    releaseSentSockets(child)
+    child.on('message', (message) => message === 'ready' && this.request({ type: 'ready', kid }))
+    onInternalMessage(child, (message) => {
+      if (message.act === 'drained') state.isDrained = true
+      if (message.act !== 'listening') return
+      state.hasListened = true
+      Reflect.set(worker, 'state', 'listening')
+      worker.emit('listening', message.address)
+      cluster.emit('listening', worker, message.address)
+    })
+    // Both come before the listeners of the program, which may fork again or exit.
+    let forksAtDisconnect: number | undefined
+    child.prependOnceListener('disconnect', () => {
+      forksAtDisconnect = this.#forks
+    })
+    child.prependOnceListener('exit', (code, signal) => {
+      this.#workers.delete(worker)
+      const hasFailed = code !== 0 || (state.hasListened && !worker.exitedAfterDisconnect)
+      const isReplaced = this.#forks > (forksAtDisconnect ?? this.#forks)
+      this.#reportExit(kid, { code, signal, isCrash: hasFailed && !child.killed, isReplaced })
+    })
+  }
+
+  #reportExit(kid: number, exit: WorkerExit): void {
+    this.request({ type: 'exit', kid, ...exit })
+  }
+
+  /** Waits until the workers have finished their requests. Ends them, unless the program will. */
+  async #endWorkers(hasHandler: boolean): Promise<void> {
+    const isServing = ([worker, { hasListened, isDrained }]: [Worker, WorkerState]) =>
+      hasListened && !isDrained && worker.isConnected()
+    while ([...this.#workers].some(isServing) && performance.now() < this.kid.workDeadline) {
+      await sleep(pollIntervalMs)
+    }
+    if (hasHandler) return
+    // Those that the program forks from now on end with it.
+    const workers = [...this.#workers.keys()]
+    for (const worker of workers) {
+      if (worker.isConnected()) worker.send({ cmd: internalCmd, act: 'end' }, () => {})
+      // If it exits meanwhile, the message of `disconnect()` fails with EPIPE.
+      worker.on('error', () => {})
+    }
+    cluster.disconnect()
+    while (workers.some((worker) => this.#workers.has(worker))) await sleep(pollIntervalMs)
+  }
+}
+
+const notSpawned: WorkerExit = { code: null, signal: null, isCrash: true, isReplaced: false }
+
+/** Node.js takes the descriptor from a socket that is sent, but never closes it. It would keep its slot. */
+function releaseSentSockets(child: ChildProcess): void {
+  const { send } = child
+  child.send = function (this: ChildProcess, ...args: unknown[]) {
+    const [message, handle, options] = args
+    const last = args.at(-1)
+    if (!(handle instanceof ConnectionSocket) || (options as { keepOpen?: boolean })?.keepOpen) {
+      return Reflect.apply(send, this, args)
+    }
+    const onSent = (error: Error | null) => {
+      if (error === null) handle.destroy()
+      if (typeof last === 'function') last(error)
+      else if (error !== null) child.emit('error', error)
+    }
+    return Reflect.apply(send, this, [
+      message,
+      handle,
+      typeof options === 'object' ? options : {},
+      onSent,
+    ])
+  } as typeof send
+}

@@ -1,0 +1,119 @@
+/** A worker of the real node:cluster that is also a kid. Its primary decides when it ends. */
+
+import cluster, { type Address, type Worker } from 'node:cluster'
+import { once } from 'node:events'
+import { isIPv6, type Server } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { KidListener } from '../../../../kid/kernel/handler/handler.js'
+import { untilIdle } from '../../../../kid/life/asked-end.js'
+import type { OwnKid } from '../../../../kid/life/own-kid.js'
+import { primaryPidName } from '../../../../protocol/kid-settings.js'
+import { clearParentDeathSignal } from '../../../../system/processes/process.js'
+import type { Asked } from '../../kid/asked.js'
+import {
+  type InheritedListener,
+  type InternalMessage,
+  internalCmd,
+  onInternalMessage,
+  UnitMember,
+} from './member.js'
+
+const pollIntervalMs = 50
+/** A program has loaded its modules once its event loop has been idle for this long in all. */
+const loadedAfterIdleMs = 200
+/** Or after this long, because it may never be idle. */
+const maxLoadMs = 5_000
+/** How long the listeners of `disconnect` may take if the program has none for SIGTERM. */
+const disconnectGraceMs = 1_000
+
+export class UnitWorker extends UnitMember {
+  /** Taken before the program can replace it. */
+  readonly #send = process.send?.bind(process)
+  /** The primary has left it to the worker to end like any kid. */
+  mustEnd = false
+
+  /** Call it before the program runs. `servers` returns those that listen at a listener of the kid. */
+  constructor(
+    kid: OwnKid,
+    inherited: readonly InheritedListener[],
+    servers: () => readonly Server[],
+  ) {
+    super(kid, inherited)
+    const { workerExecArgv = [] } = kid.inheritance.settings
+    process.execArgv.splice(0, process.execArgv.length, ...workerExecArgv)
+    delete process.env[primaryPidName]
+    kid.beforeEndSignal = (hasHandler) => this.#awaitEnd(hasHandler)
+    // From then on it may outlive its primary, as under `node`. The parent ends it in time.
+    kid.parts.signal.addEventListener('abort', clearParentDeathSignal)
+    onInternalMessage(process, ({ act }) => {
+      if (act !== 'end') return
+      this.mustEnd = true
+      // Otherwise it could exit by itself before its handler for SIGTERM has run.
+      kid.loop.commands.ref()
+    })
+    this.#closeOnDisconnect(servers)
+    this.reportServed(() => false)
+  }
+
+  /** Settles when the program listens, or seems to have loaded. Its unit waits for that. */
+  async loaded(listens: () => boolean): Promise<void> {
+    const idleBefore = performance.nodeTiming.idleTime
+    const until = performance.now() + maxLoadMs
+    const isIdle = () => performance.nodeTiming.idleTime - idleBefore >= loadedAfterIdleMs
+    do await sleep(pollIntervalMs, undefined, { ref: false })
+    while (!listens() && !isIdle() && performance.now() < until)
+  }
+
+  /** The program has opened or closed a server. */
+  onServersChanged(isServed: (listener: KidListener) => boolean): void {
+    this.reportServed(isServed)
+  }
+
+  /** Has the primary emit `listening`. Node.js does so only for servers that ask the primary. */
+  onListening(server: Server, { host, path, fd, options }: Asked): void {
+    if (options?.exclusive) return
+    const bound = server.address()
+    const address =
+      typeof bound === 'string' || bound === null
+        ? { addressType: -1, address: path, port: -1, fd }
+        : { addressType: isIPv6(host ?? '') ? 6 : 4, address: host ?? null, port: bound.port, fd }
+    Reflect.set(cluster.worker as Worker, 'state', 'listening')
+    this.#tellPrimary({ act: 'listening', address: address as Address })
+  }
+
+  #tellPrimary(message: InternalMessage): void {
+    // With a callback, a primary that has just died causes no `error`.
+    if (process.connected) this.#send?.({ cmd: internalCmd, ...message }, () => {})
+  }
+
+  /** `worker.disconnect()` closes the servers that have asked the primary, and waits for them. Ours too. */
+  #closeOnDisconnect(servers: () => readonly Server[]): void {
+    const { disconnect } = process
+    process.disconnect = () => {
+      const worker = cluster.worker as Worker
+      const isGraceful =
+        worker.exitedAfterDisconnect && Reflect.get(worker, 'state') !== 'destroying'
+      const closed = (isGraceful ? servers() : []).map(
+        (server) => new Promise((resolve) => server.close(resolve)),
+      )
+      // A kid that has drained has only connections left that may never end.
+      if (closed.length === 0 || this.kid.parts.signal.aborted) disconnect?.call(process)
+      else void Promise.all(closed).then(() => process.connected && disconnect?.call(process))
+    }
+  }
+
+  /** Settles when the primary has left it to the worker to end, or has ended itself. */
+  async #awaitEnd(hasHandler: boolean): Promise<void> {
+    // The primary may kill it at any time now.
+    await this.kid.sayLastWords()
+    this.#tellPrimary({ act: 'drained' })
+    if (process.connected) await once(process, 'disconnect')
+    const { primaryPid } = this.kid.inheritance.settings
+    while (!this.mustEnd && process.ppid === primaryPid) {
+      await sleep(pollIntervalMs, undefined, { ref: false })
+    }
+    if (hasHandler) return
+    this.kid.loop.commands.unref()
+    await Promise.race([untilIdle(), sleep(disconnectGraceMs, undefined, { ref: false })])
+  }
+}

@@ -1,0 +1,175 @@
+/** Makes kids of the workers that a program forks, by the requests of its primary. One for each server. */
+
+import type { ToldEffect } from '../../../../core/events.js'
+import type { Kid } from '../../../../core/kids/kid-record.js'
+import type { KidNumber } from '../../../../core/numbers.js'
+import { leaderOf, workersOf } from '../../../../core/units/members.js'
+import { hasClients } from '../../../../options/listen-address.js'
+import type { KidProcess, Launcher } from '../../../../parent/kids/kid-process.js'
+import type { KidPart } from '../../../../parent/kids/spawn/kid-part.js'
+import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
+import type { WantedKid } from '../../../../parent/kids/spawn/wanted-kid.js'
+import type { Attached, Handover } from '../../../../parent/loop/attached.js'
+import type { Parent } from '../../../../parent/loop/parent.js'
+import type { Preforker } from '../../../../parent/server/preforker.js'
+import { linkBack } from '../../../../system/sockets/socket-file.js'
+import { hasPrimary } from '../../options.js'
+import { openRequestPipes } from '../../parent/request-pipes.js'
+import { maxRequestBytes, parseUnitRequest, type UnitReply, type UnitRequest } from '../protocol.js'
+import { WorkerLauncher } from './worker-launcher.js'
+import { killProcessGroup, type WorkerProcess } from './worker-process.js'
+
+/** Each worker costs the parent about ten descriptors. */
+const maxWorkers = 1_024
+
+/** The processes of a unit, until the last of them has ended. */
+interface UnitProcesses {
+  readonly primaryPid: number
+  readonly workers: Map<KidNumber, WorkerProcess>
+}
+
+export class Units implements Attached {
+  readonly #server: Preforker
+  /** By the number of the primary. */
+  readonly #units = new Map<KidNumber, UnitProcesses>()
+  /** Set while the core takes a `fork`. */
+  #launcher: WorkerLauncher | undefined
+  #isTrial = false
+  #isUpgrade = false
+  #announcedGeneration = 0
+
+  constructor(server: Preforker) {
+    this.#server = server
+  }
+
+  onlyTry(): void {
+    this.#isTrial = true
+  }
+
+  async open(handover: Handover | undefined): Promise<void> {
+    this.#isUpgrade = handover !== undefined
+  }
+
+  launcherFor({ numbers }: WantedKid): Launcher | undefined {
+    return numbers.workerOf === undefined ? undefined : this.#launcher
+  }
+
+  forKid({ options, numbers }: WantedKid, _: KidProcess, open: OpenPipe): KidPart | undefined {
+    const { number: kid, isPrimary, workerOf } = numbers
+    if (workerOf === undefined && !(isPrimary && hasPrimary(options))) return undefined
+    const { kidFds, ...pipes } = openRequestPipes(open, {
+      subject: 'a request about its cluster',
+      maxBytes: maxRequestBytes,
+      parse: parseUnitRequest,
+      handle: async (request) => this.#handle(kid, request),
+      broke: (detail) => this.#server.parent?.tell({ type: 'broke', kid, detail }),
+    })
+    return {
+      ...pipes,
+      spareFds: kidFds,
+      settings: (inKid) => ({
+        unitPipes: [inKid(kidFds[0]), inKid(kidFds[1])],
+        isTrial: this.#isTrial,
+        primaryPid: workerOf === undefined ? undefined : this.#units.get(workerOf)?.primaryPid,
+      }),
+    }
+  }
+
+  hear(news: ToldEffect): void {
+    if (news.type === 'up') this.#announce(news.kid)
+    else if (news.type === 'gone') this.#forget(news.kid)
+  }
+
+  #handle(sender: KidNumber, request: UnitRequest): UnitReply {
+    const { parent } = this.#server
+    const kid = parent?.state.kids.get(sender)
+    if (parent === undefined || kid === undefined) return {}
+    if (request.type === 'fork') return this.#fork(parent, kid, request)
+    if (request.type === 'listens') {
+      const { listener, on } = request
+      if (listener < parent.state.listeners.length) parent.serves(sender, listener, on)
+      return {}
+    }
+    const unit = this.#units.get(sender)
+    const worker = unit?.workers.get(request.kid)
+    if (request.type === 'ready' && (worker !== undefined || request.kid === sender)) {
+      parent.tell({ type: 'programReady', kid: request.kid })
+    }
+    // The parent may have given the worker up.
+    if (unit === undefined || worker === undefined) return {}
+    if (request.type === 'spawned' && !worker.attach(request.pid, unit.primaryPid)) {
+      parent.tell({ type: 'broke', kid: sender, detail: 'named a worker that is not its child' })
+    } else if (request.type === 'exit') {
+      const { code, signal, isReplaced } = request
+      const isCrash = request.isCrash || worker.wasKilled
+      parent.tell({ type: 'workerExit', kid: request.kid, isCrash, isReplaced })
+      worker.end(isCrash ? { code, signal } : { code, signal, asked: true })
+    }
+    return {}
+  }
+
+  #fork(parent: Parent, kid: Kid, request: Extract<UnitRequest, { type: 'fork' }>): UnitReply {
+    const { state } = parent
+    const { pid, output } = parent.actions.processOf(kid.number) ?? {}
+    if (!kid.isPrimary || pid === undefined || output === undefined) {
+      return { error: 'this kid is not the primary' }
+    }
+    const unit = this.#units.get(kid.number) ?? { primaryPid: pid, workers: new Map() }
+    if (unit.workers.size >= maxWorkers) return { error: `there are ${maxWorkers} already` }
+    this.#units.set(kid.number, unit)
+    // Many primaries remove a stale socket file before they fork.
+    for (const [number, { file }] of parent.listeners.entries()) {
+      if (file !== undefined && state.listeners[number]?.open) linkBack(file)
+    }
+    const options = parent.optionsOf(kid.generation)
+    const launcher = new WorkerLauncher(request, pid, output)
+    this.#launcher = launcher
+    parent.tell({
+      type: 'fork',
+      kid: kid.number,
+      index: request.index,
+      listeners: request.listeners.filter((number) => number < state.listeners.length),
+      rules: {
+        hasClients: hasClients(options),
+        awaitsReady: options.waitReady === 'on',
+        isTrial: (this.#isTrial || this.#isUpgrade) && !state.pool.everUp,
+      },
+    })
+    this.#launcher = undefined
+    const { reply, process } = launcher
+    if (reply.plan !== undefined && process !== undefined) unit.workers.set(reply.plan.kid, process)
+    return reply
+  }
+
+  #forget(kid: KidNumber): void {
+    for (const [primary, { primaryPid, workers }] of this.#units) {
+      if (primary !== kid && !workers.delete(kid)) continue
+      if (primary === kid) for (const worker of [...workers.values()]) worker.orphan()
+      if (workers.size > 0 || this.#server.parent?.state.kids.has(primary)) continue
+      this.#units.delete(primary)
+      killProcessGroup(primaryPid)
+    }
+  }
+
+  /** Logs once for each generation that the program decides how many workers there are. */
+  #announce(number: KidNumber): void {
+    const { parent, log } = this.#server
+    const kid = parent?.state.kids.get(number)
+    const primary = parent && kid && leaderOf(parent.state, kid)
+    if (parent === undefined || primary?.unit === undefined) return
+    const { generation } = primary
+    if (generation <= this.#announcedGeneration) return
+    this.#announcedGeneration = generation
+    const workers = workersOf(parent.state, primary).length
+    const count = `${workers} ${workers === 1 ? 'worker' : 'workers'}`
+    log.info(
+      { kid: primary.number, workers },
+      `the program forks ${count} with node:cluster, so it decides their number and is replaced as a whole; for a pool of kids under preforkd's own scheduling, set clusterPrimary to off`,
+    )
+    const { given, maxKids } = parent.optionsOf(generation)
+    const option = ['kids', 'maxKids'].find((name) => given.includes(name as never))
+    if (option !== undefined && maxKids !== workers) {
+      log.warn(`${option} is ${maxKids}, but the program forks ${count}: ${option} has no effect`)
+    }
+  }
+}

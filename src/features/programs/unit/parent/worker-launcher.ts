@@ -1,0 +1,67 @@
+/** Stands in for the spawn of a worker: opens its pipes, and tells the primary how to start it. */
+
+import { reasonOf } from '../../../../errors.js'
+import type { KidOutput } from '../../../../parent/kids/kid-output.js'
+import type { LaunchEvents, Launcher } from '../../../../parent/kids/kid-process.js'
+import { kidVariables } from '../../../../parent/kids/spawn/environment.js'
+import type { InKid, KidPart } from '../../../../parent/kids/spawn/kid-part.js'
+import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
+import { preloadFlags } from '../../../../parent/kids/spawn/program.js'
+import type { WantedKid } from '../../../../parent/kids/spawn/wanted-kid.js'
+import { close, isNonBlocking, setNonBlocking } from '../../../../system/descriptors.js'
+import { socketNameOf, type UnitReply, type UnitRequest } from '../protocol.js'
+import { connectTo, openUnixSocket } from '../system/rendezvous.js'
+import { WorkerProcess } from './worker-process.js'
+
+export class WorkerLauncher implements Launcher {
+  /** A worker writes to the stdout and stderr of its primary, or wherever the program wants. */
+  readonly output: KidOutput
+  /** Both are set once the worker is launched. */
+  process: WorkerProcess | undefined
+  reply: UnitReply = { error: 'the parent has no descriptors left' }
+  readonly #request: Extract<UnitRequest, { type: 'fork' }>
+  readonly #primaryPid: number
+  /** They stand for the worker's ends of its pipes, which only the primary has. */
+  readonly #placeholders: number[] = []
+
+  constructor(request: Extract<UnitRequest, { type: 'fork' }>, pid: number, output: KidOutput) {
+    this.#request = request
+    this.#primaryPid = pid
+    this.output = output
+  }
+
+  readonly open: OpenPipe = (ours) => {
+    const placeholder = openUnixSocket()
+    try {
+      // As the end of a pipe, until a feature changes that.
+      setNonBlocking(placeholder, false)
+      const fd = connectTo(socketNameOf(this.#request.socket), this.#primaryPid)
+      this.#placeholders.push(placeholder)
+      return ours === 'readFd'
+        ? { readFd: fd, writeFd: placeholder }
+        : { readFd: placeholder, writeFd: fd }
+    } catch (error) {
+      close(placeholder)
+      this.reply = { error: reasonOf(error) }
+      throw error
+    }
+  }
+
+  launch(wanted: WantedKid, parts: readonly KidPart[], on: LaunchEvents): WorkerProcess {
+    const { firstFd } = this.#request
+    const inKid: InKid = (fd) => firstFd + this.#placeholders.indexOf(fd)
+    const programFd = wanted.files.length > 0 ? firstFd + this.#placeholders.length : undefined
+    const env = Object.assign({}, ...parts.map((part) => part.env?.(inKid)))
+    const plan = {
+      kid: wanted.numbers.number,
+      env: { ...env, ...kidVariables(wanted, parts, inKid) },
+      inspectorFlags: parts.flatMap(({ flags = [] }) => flags),
+      preloadFlags: preloadFlags(programFd),
+      pipes: this.#placeholders.map((fd) => ({ fd: inKid(fd), isNonBlocking: isNonBlocking(fd) })),
+      programFd,
+    }
+    this.reply = { plan }
+    this.process = new WorkerProcess(on)
+    return this.process
+  }
+}

@@ -1,0 +1,69 @@
+/** Connects the parent to a process that it does not spawn, without passing a descriptor. */
+
+import { SystemError } from '../../../../errors.js'
+import { binding } from '../../../../system/binding.js'
+import { close } from '../../../../system/descriptors.js'
+import { orThrow } from '../../../../system/errno.js'
+
+/*
+ * A worker needs pipes to the parent, but its primary spawns it. So the primary listens on an
+ * abstract Unix socket for a moment, the parent connects once for each pipe, and the worker inherits
+ * what the primary accepts. Any local process can reach such a socket, so both sides check the pid
+ * of their peer (SO_PEERCRED).
+ */
+
+const unixFamily = 1
+/** Room for all pipes of a worker, which the parent connects before the first is accepted. */
+const backlog = 128
+
+/** @throws SystemError */
+export function openUnixSocket(): number {
+  return orThrow(binding.socket(unixFamily), 'socket')
+}
+
+/** Returns a listener. @throws SystemError */
+export function listenAt(name: string): number {
+  const fd = openUnixSocket()
+  try {
+    orThrow(binding.bindUnix(fd, name), 'bind')
+    orThrow(binding.listen(fd, backlog), 'listen')
+    return fd
+  } catch (error) {
+    close(fd)
+    throw error
+  }
+}
+
+/** Returns a non-blocking connection to the process `pid`, which listens there. @throws SystemError */
+export function connectTo(name: string, pid: number): number {
+  const fd = openUnixSocket()
+  try {
+    // As in `openGuardedPipe`. Linux before 6.16 does not know the option.
+    binding.setOption(fd, 'SO_PASSRIGHTS', 0)
+    orThrow(binding.connectUnix(fd, name), 'connect')
+    if (peerOf(fd) !== pid) throw new SystemError('connect', 'EACCES', 'another process listens')
+    return fd
+  } catch (error) {
+    close(fd)
+    throw error
+  }
+}
+
+/** Returns the next waiting connection of the process `pid`. @throws SystemError if there is none */
+export function acceptFrom(listener: number, pid: number): number {
+  for (;;) {
+    const fd = orThrow(binding.accept(listener), 'accept')
+    if (peerOf(fd) === pid) return fd
+    close(fd)
+  }
+}
+
+/** Returns a copy of a descriptor, close-on-exec. @throws SystemError (EMFILE) */
+export function duplicate(fd: number): number {
+  return orThrow(binding.duplicate(fd, 3), 'fcntl', `descriptor ${fd}`)
+}
+
+function peerOf(fd: number): number | undefined {
+  const credentials = binding.getPeerCredentials(fd)
+  return typeof credentials === 'number' ? undefined : credentials[0]
+}
