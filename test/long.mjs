@@ -88,6 +88,8 @@ export const long = [
   'test/process/tls.test.ts',
   // Programs under node and under preforkd, in every way to load them.
   'test/process/as-under-node.test.ts',
+  // Port 0 and hundreds of ports, across reloads and upgrades.
+  'test/cli/any-port.test.ts',
   // The rest.
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',

@@ -1,6 +1,6 @@
 /** Loads a native addon. binding.ts loads preforkd's own with it, the lab its own. */
 
-import { PreforkdError } from '../errors.js'
+import { PreforkdError, UsageError } from '../errors.js'
 import { nativeFailure, nativeFile } from './native-files.js'
 
 /**
@@ -14,11 +14,21 @@ export function loadAddon<Addon extends object>(name: string, folder?: string): 
     process.dlopen(module, nativeFile(`${name}.node`, folder))
     return module.exports as Addon
   } catch (cause) {
-    const { code = 'an error' } = cause as NodeJS.ErrnoException
-    const error = cause instanceof PreforkdError ? cause : nativeFailure(code, cause, folder)
+    const error = explainFailure(cause, folder)
     const fail = () => {
       throw error
     }
     return new Proxy({} as Addon, { get: () => fail })
   }
+}
+
+function explainFailure(cause: unknown, folder: string | undefined): PreforkdError {
+  if (cause instanceof PreforkdError) return cause
+  const { code = 'an error' } = cause as NodeJS.ErrnoException
+  if (code !== 'ERR_DLOPEN_DISABLED') return nativeFailure(code, cause, folder)
+  return new UsageError(
+    process.permission === undefined
+      ? 'preforkd needs its native addon: remove --no-addons'
+      : 'preforkd needs its native addon, which the permission model forbids: add --allow-addons',
+  )
 }

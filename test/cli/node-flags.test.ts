@@ -105,3 +105,22 @@ test('kids of another user have the flags too, and who may not read a module is 
     /^preforkd: no kid can start: .*user \d+ may not read \/.*\/a\.mjs; give its/m,
   )
 })
+
+test('under the permission model, the error names the flag that a kid lacks', async (t) => {
+  const isKnown = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
+  const model = isKnown('--permission') ? '--permission' : '--experimental-permission'
+  const cwd = shortDirectory(t)
+  const program = 'require("node:net").createServer((s) => s.end("served")).listen(0)'
+  writeFileSync(join(cwd, 'server.cjs'), program)
+  const always = [model, `--allow-fs-read=${cwd}`, ...['--allow-net'].filter(isKnown)]
+  const needed = ['--allow-addons', '--allow-fs-read=/proc/self/fd']
+  for (const missing of needed) {
+    const flags = [...always, ...needed.filter((flag) => flag !== missing)]
+    const run = new Run(t, ['--kids', '1', ...flags, 'server.cjs'], { cwd })
+    t.equal(await run.end(t), 3)
+    t.ok(run.stderr.endsWith(`the permission model forbids: add ${missing}\n`), run.stderr)
+  }
+  const run = await serve(t, [...always, ...needed, 'server.cjs'], { cwd })
+  t.equal(await run.ask(), 'served')
+  await run.stop(t)
+})

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { type Test, test } from 'tap'
-import { freePort, shortDirectory } from '../harness/places.js'
+import { freePorts, shortDirectory } from '../harness/places.js'
 import { until } from '../harness/processes.js'
 import { command, fixture, Started } from '../harness/started.js'
 
@@ -20,6 +20,8 @@ interface Row {
   readonly skip?: string | false
 }
 
+/** A program may use so many ports, from `PORT` on. */
+const ports = 6
 const cwd = fixture('compared')
 const hook = ['-r', join(cwd, 'hook.cjs')]
 const preload = ['--import', join(cwd, 'preload.mjs')]
@@ -37,6 +39,12 @@ const rows: readonly Row[] = [
   { file: 'typeless/main', skip: !detectsSyntax && 'this Node.js does not detect ESM syntax' },
   { file: 'hooked.typed', flags: hook },
   { file: 'hooked.typed', env: { NODE_OPTIONS: hook.join(' ') } },
+  { file: 'process.cjs' },
+  { file: 'signals.cjs' },
+  { file: 'net.cjs' },
+  { file: 'listen.cjs' },
+  { file: 'http.cjs' },
+  { file: 'dgram.cjs' },
   { file: 'threads.cjs' },
   { file: 'threads.cjs', flags: hook },
 ]
@@ -71,7 +79,7 @@ for (const row of rows) {
   const words = [...Object.entries(env).map((pair) => pair.join('=')), ...flags, file]
   const title = `as under node: ${words.join(' ').replaceAll(`${cwd}/`, '')}`
   test(title, { skip }, async (t) => {
-    const port = await freePort()
+    const port = await freePorts(ports)
     const plain = await observe(t, row, [], port)
     const inKid = await observe(t, row, [command, '--no-config', '--kids', '1'], port)
     t.strictSame(Object.keys(inKid), Object.keys(plain), 'the same observations')

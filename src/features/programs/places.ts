@@ -24,8 +24,8 @@ export type PlaceAnswer =
       readonly type: 'at'
       readonly places: readonly { readonly listener: number; readonly spare?: number | undefined }[]
     }
-  /** The program must open it by itself, and has it alone. `isFull`: because there is no socket left that all kids have. */
-  | { readonly type: 'alone'; readonly isFull?: boolean }
+  /** The program must open it by itself, and has it alone. `isFull`: because all `max` sockets that all kids have are used. */
+  | { readonly type: 'alone'; readonly isFull?: boolean; readonly max?: number }
   /** It cannot be opened: the code of the error. */
   | { readonly type: 'failed'; readonly code: string }
 

@@ -68,10 +68,26 @@ export function shutListener(listener: Listener): void {
 /** Has a TCP listener that was shut listen again. @throws ListenError if another has taken its port meanwhile */
 export function reopenListener({ fd, address }: Listener, backlog: number): void {
   try {
+    // A port that the kernel chose was released by the shutdown. EINVAL: the socket still has it.
+    const bound = address.kind === 'tcp' ? binding.bindTcp(fd, address.host, address.port) : 0
+    if (bound !== EINVAL) orThrow(bound, 'bind')
     orThrow(binding.listen(fd, backlog), 'listen')
   } catch (error) {
     throw listenFailure(address, 'listening again', error)
   }
+}
+
+/**
+ * Has a shut listener, whose port the kernel chose, listen on a new port. Returns undefined if that
+ * fails, as it does once the socket was bound to its port explicitly.
+ */
+export function reopenOnNewPort(listener: Listener, backlog: number): Listener | undefined {
+  const { fd, address } = listener
+  if (address.kind !== 'tcp' || listener.inherited) return undefined
+  if (binding.bindTcp(fd, address.host, 0) < 0 || binding.listen(fd, backlog) < 0) return undefined
+  const bound = binding.getSocketName(fd)
+  if (typeof bound === 'number') return undefined
+  return { ...listener, address: { ...address, port: bound.port } }
 }
 
 /**

@@ -3,6 +3,7 @@
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
 import { negated } from '../errno.js'
+import { descriptorLimit } from '../processes/limits.js'
 
 /** IPv4, IPv6, or Unix. */
 export type Family = 4 | 6 | 1
@@ -24,15 +25,23 @@ export interface UnboundSocket {
   readonly fd: number
 }
 
-/** How many there are of each family. A program opens few places, but one that is closed or refused may cost another. */
-const each = 12
+/**
+ * How many sockets there are of a family. A running kid cannot get more, because no descriptor is
+ * ever passed. Each costs a descriptor in the parent and in every kid, so a low limit has fewer.
+ */
+export function maxSharedListeners(family: Family, limit = descriptorLimit()): number {
+  const forTcp = Math.min(256, Math.floor(limit / 32))
+  return Math.max(12, family === 1 ? Math.floor(forTcp / 4) : forTcp)
+}
 
 export class UnboundSockets implements SocketSource {
   #free: readonly UnboundSocket[]
 
   /** Opens as many as the system allows. */
   constructor() {
-    const families = ([6, 4, 1] as const).flatMap((family) => new Array<Family>(each).fill(family))
+    const families = ([6, 4, 1] as const).flatMap((family) =>
+      new Array<Family>(maxSharedListeners(family)).fill(family),
+    )
     this.#free = families
       .map((family, id) => ({ id, family, fd: binding.socket(family) }))
       .filter(({ fd }) => fd >= 0)

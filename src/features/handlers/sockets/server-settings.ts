@@ -1,6 +1,6 @@
 /** What an app has set for its own server, applied to the server's connections. Used for each connection of such an app. */
 
-import type { Server, ServerOpts, Socket } from 'node:net'
+import type { BlockList, Server, ServerOpts, Socket } from 'node:net'
 import { getDefaultHighWaterMark } from 'node:stream'
 import type { ConnectionSocket, SocketSettings } from './connection-socket.js'
 
@@ -40,14 +40,27 @@ function applySettings(server: WithSettings, socket: ConnectionSocket): void {
 /** Since Node.js 21, a server whose `maxConnections` is 0 drops every connection. Before, 0 meant no limit. */
 const isZeroLimit = Number.parseInt(process.versions.node, 10) >= 21
 
+/** Whether the server's `blockList` has the client. It does not apply to Unix sockets. */
+function isBlocked({ blockList }: Server & { blockList?: BlockList }, socket: Socket): boolean {
+  if (!blockList || socket.localAddress === undefined) return false
+  const { remoteAddress } = socket
+  // A client that has reset its connection has no address any more, but its data can be read.
+  if (remoteAddress === undefined) return true
+  return blockList.check(remoteAddress, remoteAddress.includes(':') ? 'ipv6' : 'ipv4')
+}
+
 /**
- * Prepares a socket for its server, or drops it if that has as many connections as it wants (`maxConnections`). Returns whether the
- * server gets it.
+ * Prepares a socket for its server, or drops it because of `maxConnections` or `blockList`. Returns
+ * whether the server gets it.
  */
 export function admit(server: Server, connections: number, socket: Socket): boolean {
   const { maxConnections: most } = server as { maxConnections?: number }
   const limit = most || (most === 0 && isZeroLimit) ? most : Number.POSITIVE_INFINITY
   if (connections < limit) {
+    if (isBlocked(server, socket)) {
+      socket.destroy()
+      return false
+    }
     applySettings(server, socket as ConnectionSocket)
     return true
   }

@@ -109,11 +109,13 @@ function http2(connections: HttpConnections): Meanings {
 /** From now on, these events of a server mean something. The server's listeners may change at any time. */
 function tap(server: Server, meanings: Meanings): void {
   const byName = new Map(Object.entries(meanings) as [string, Meaning<unknown[]>][])
-  // Tools that trace requests have replaced this `emit`, or do so later. What the app gets goes through theirs.
-  const emit = server.emit as (event: string, ...args: unknown[]) => boolean
+  // Tracers wrap `emit` of the prototype, some only after `listen()`. So look it up for each event.
+  const below: Server = Object.hasOwn(server, 'emit')
+    ? ({ emit: server.emit } as Server)
+    : Object.getPrototypeOf(server)
   server.emit = ((event: string, ...args: unknown[]) => {
     const meaning = byName.get(event)
-    if (meaning === undefined) return emit.call(server, event, ...args)
-    return meaning(() => emit.call(server, event, ...args), ...args)
+    if (meaning === undefined) return below.emit.call(server, event, ...args)
+    return meaning(() => below.emit.call(server, event, ...args), ...args)
   }) as Server['emit']
 }

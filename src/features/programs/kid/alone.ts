@@ -1,8 +1,9 @@
 /** Has Node.js open what only this process is to have, although the program is told that it is one of a cluster. */
 
 import cluster, { Worker } from 'node:cluster'
-import dgram, { Socket as DatagramSocket } from 'node:dgram'
+import { Socket as DatagramSocket } from 'node:dgram'
 import { syncBuiltinESMExports } from 'node:module'
+import { shareFixedUdpPorts } from './datagrams.js'
 
 /**
  * Programs often fork a process for each core if they are the primary of a cluster, and serve if they are not. A kid must
@@ -21,7 +22,7 @@ export function pretendCluster(
   setRole(isPrimary)
   Reflect.set(cluster, 'worker', Object.assign(new Worker(), own, ends))
   bindAlone()
-  shareDatagrams()
+  shareFixedUdpPorts()
   syncBuiltinESMExports()
 }
 
@@ -49,16 +50,4 @@ function bindAlone(): void {
     const options = typeof first === 'object' && first !== null ? first : { port: first, address }
     return Reflect.apply(bind, this, [{ ...options, exclusive: true }, callback])
   } as typeof bind
-}
-
-/**
- * Lets each kid open the same port for datagrams. Linux gives them to the kid that has opened it last, so a reload moves them
- * to a new kid. In a cluster, the primary would open the port for all.
- */
-function shareDatagrams(): void {
-  const { createSocket } = dgram
-  dgram.createSocket = ((first: dgram.SocketType | dgram.SocketOptions, onMessage) => {
-    const options = typeof first === 'string' ? { type: first } : first
-    return createSocket({ reuseAddr: true, ...options }, onMessage)
-  }) as typeof createSocket
 }

@@ -16,6 +16,7 @@ import { describeDescriptor, placeOfDescriptor } from '../../../system/sockets/s
 import { formatPlaceQuestion, type PlaceAnswer, type PlaceQuestion } from '../places.js'
 import type { Asked } from './asked.js'
 import type { Claim, Claims, Place } from './places.js'
+import { PortProbes } from './port-probes.js'
 
 /** How long, in milliseconds, one wait for the answer lasts. There is always another, unless the parent is dead. */
 const patience = 1_000
@@ -25,8 +26,11 @@ const noAnswer: PlaceAnswer = { type: 'alone' }
 /** Where something is served that says nothing of a port. */
 const usualPort = 8_000
 
-function onlyHere(address: string): string {
-  return `only this kid serves ${address}, because its program and others have opened too many places: restart the server`
+/** Parents of earlier releases have this limit, and do not send it. */
+const earlierMaxListeners = 12
+
+function onlyHere(address: string, max = earlierMaxListeners): string {
+  return `only this kid serves ${address}, because its program and others have opened too many places: kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
 }
 
 type Settings = NonNullable<KidSettings['places']>
@@ -40,6 +44,8 @@ export class OwnPlaces implements Claims {
   readonly #inherited: readonly InheritedListener[]
   /** What the programs of other kids serve, and this one does not yet. */
   readonly #expected: Set<number>
+  /** Only if other kids have opened ports before. */
+  readonly #probes: PortProbes | undefined
   #isForExport = false
 
   /** From now on, `listeners` has only those that the program has asked for. */
@@ -48,6 +54,7 @@ export class OwnPlaces implements Claims {
     this.#expected = new Set(settings.usual)
     this.#inherited = listeners.splice(0)
     this.#listeners = listeners
+    if (this.#inherited.length > 0) this.#probes = new PortProbes(() => this.#unclaimedPorts())
     const { handed, pipes, spares } = settings
     for (const fd of [...pipes, ...Object.values(spares)]) setCloseOnExec(fd)
     if (handed > 0) {
@@ -71,12 +78,14 @@ export class OwnPlaces implements Claims {
     // Such a server waits for one client, as for the data of FTP, or only tries whether the port is free for that.
     if (server.maxConnections <= 1) return 'alone'
     const type = this.#isForExport ? 'export' : 'listen'
+    const probed = asked.port === 0 ? this.#probes?.takePort() : undefined
+    const wanted = probed === undefined ? asked : { ...asked, port: probed }
     // A port alone is for this machine.
     const address =
-      this.#isForExport && asked.host === undefined ? `${asked.port}` : addressOf(asked)
+      this.#isForExport && asked.host === undefined ? `${asked.port}` : addressOf(wanted)
     const answer = this.#ask({ type, address })
     if (answer.type === 'alone') {
-      if (answer.isFull) process.stderr.write(`${onlyHere(address)}\n`)
+      if (answer.isFull) process.stderr.write(`${onlyHere(address, answer.max)}\n`)
       return 'alone'
     }
     if (answer.type === 'failed') return { code: answer.code }
@@ -108,6 +117,13 @@ export class OwnPlaces implements Claims {
       delete this.#listeners[number]
       this.#ask({ type, listener: number })
     }
+  }
+
+  /** The ports of the server that the program has not asked for. */
+  #unclaimedPorts(): number[] {
+    return this.#inherited
+      .filter(({ number, address }) => !(number in this.#listeners || address.startsWith('unix:')))
+      .map(({ address }) => Number(address.slice(address.lastIndexOf(':') + 1)))
   }
 
   #spare(number: number, id: number): InheritedListener {

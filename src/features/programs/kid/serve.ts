@@ -23,6 +23,7 @@ import { whoSeeServers } from '../../http/notes.js'
 import { attach } from '../../http/server/attach.js'
 import { encrypts, httpKindOf, speaksHttp } from '../../http/server/kinds.js'
 import { AppConnection } from './app-connection.js'
+import { publishSocket } from './channels.js'
 import { ProgramCluster, type Role } from './cluster.js'
 import { listenFor, programOf } from './exported.js'
 import { exitWhenIdle, watchConnects } from './job.js'
@@ -221,15 +222,15 @@ export class App {
   #give(socket: ConnectionSocket, kid: Kid, server: Server): void {
     if (!this.#servers.admit(server, socket)) return
     const attached = this.#attached.get(server)
-    if (attached !== undefined) {
-      attached.begin(socket, kid)
-      return
+    if (attached !== undefined) attached.begin(socket, kid)
+    else {
+      const slot = slotOf(kid)
+      // What is to end after a time keeps its slot.
+      const mayRest = this.#settings.connectionTimeout === undefined && !encrypts(server)
+      if (slot !== undefined && mayRest) (socket.owner as AppConnection).mayRest(slot)
+      server.emit('connection', socket)
     }
-    const slot = slotOf(kid)
-    // What is to end after a time keeps its slot.
-    const mayRest = this.#settings.connectionTimeout === undefined && !encrypts(server)
-    if (slot !== undefined && mayRest) (socket.owner as AppConnection).mayRest(slot)
-    server.emit('connection', socket)
+    publishSocket(socket)
   }
 
   #onListening(listening: Listening): void {

@@ -9,6 +9,7 @@ import { admit } from '../../handlers/sockets/server-settings.js'
 import { asPrimary } from './alone.js'
 import type { AppConnection } from './app-connection.js'
 import { type Asked, askedOf } from './asked.js'
+import { publishListen } from './channels.js'
 import type { Claims, Place } from './places.js'
 
 /** A server of the program that listens. */
@@ -42,6 +43,8 @@ export class Servers {
   readonly #listening = new Map<Server, Listening>()
   /** How many connections of the kid each server has. It may have closed, or listen again. */
   readonly #connections = new Map<Server, number>()
+  /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
+  readonly #resolving = new Map<Server, Asked>()
   /** Whether Node.js opens all places from now on. */
   #opensAll = false
 
@@ -53,6 +56,7 @@ export class Servers {
     const methods = {
       listen(this: Server, ...args: unknown[]): Server {
         if (servers.#listening.has(this)) throw listensAlready()
+        servers.#resolving.delete(this)
         const asked = this.listening ? undefined : askedOf(args)
         // A service manager may have handed it in, and then all kids have it. Otherwise the program has opened it itself.
         const isTheirs = asked?.fd !== undefined && !claims.areOpened
@@ -65,6 +69,7 @@ export class Servers {
         return this
       },
       close(this: Server, callback?: (error?: Error) => void): Server {
+        servers.#resolving.delete(this)
         const ours = servers.#listening.get(this)
         const hasOurs = servers.#connections.has(this) && !this.listening
         if (ours !== undefined || hasOurs) servers.#close(this, ours, callback)
@@ -73,7 +78,7 @@ export class Servers {
       },
       address(this: Server): AddressInfo | string | null {
         const ours = servers.#listening.get(this)
-        return ours === undefined ? address.call(this) : addressOf(ours)
+        return ours === undefined ? address.call(this) : addressOf(ours, claims.areOpened)
       },
       getConnections(this: Server, callback: (error: Error | null, count: number) => void): Server {
         const ours = servers.#connections.get(this) ?? 0
@@ -128,7 +133,12 @@ export class Servers {
     const { host = '', signal } = asked
     if (this.#claims.areOpened && host !== '' && isIP(host) === 0) {
       // Programs compare the address of their server with the others of that name: Fastify listens at all of localhost.
+      this.#resolving.set(server, asked)
+      const isWanted = () => this.#resolving.get(server) === asked
+      onAbort(signal, () => isWanted() && server.close())
       lookup(host, (error, address) => {
+        if (!isWanted()) return
+        this.#resolving.delete(server)
         if (error) server.emit('error', error)
         else this.#listen(server, { ...asked, host: address })
       })
@@ -143,14 +153,15 @@ export class Servers {
       return
     }
     if ('code' in places) {
-      process.nextTick(() => server.emit('error', refusal(asked, places.code)))
+      const error = refusal(asked, places.code)
+      publishListen(server, asked, error)
+      process.nextTick(() => server.emit('error', error))
       return
     }
     const listening = { server, places, asked }
     this.#listening.set(server, listening)
-    const abort = () => server.close()
-    if (signal?.aborted) process.nextTick(abort)
-    else signal?.addEventListener('abort', abort, { once: true })
+    publishListen(server, asked)
+    onAbort(signal, () => server.close())
     process.nextTick(() => {
       if (this.#listening.get(server) !== listening) return
       this.#events.listening(listening)
@@ -179,6 +190,11 @@ export class Servers {
   }
 }
 
+function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
+  if (signal?.aborted) process.nextTick(listener)
+  else signal?.addEventListener('abort', listener, { once: true })
+}
+
 /** Has Node.js open the place that a server has asked for. */
 function openAlone(server: Server, { callback, options, ...place }: Asked): void {
   listenAlone(server, [{ ...options, ...place, exclusive: true }])
@@ -190,7 +206,12 @@ function listenAlone(server: Server, args: readonly unknown[]): void {
 }
 
 /** A server without places is at what it asked for: another of the program gets the connections there. */
-function addressOf({ places: [first], asked }: Listening): AddressInfo | string {
+function addressOf(
+  { places: [first], asked }: Listening,
+  isAsAsked: boolean,
+): AddressInfo | string {
+  // Node.js returns the path as it was given, which may be relative.
+  if (isAsAsked && asked.path !== undefined) return asked.path
   const { path, host = '::', port = 0 } = first ?? asked
   return path ?? { address: host, family: host.includes(':') ? 'IPv6' : 'IPv4', port }
 }

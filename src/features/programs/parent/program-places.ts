@@ -18,11 +18,15 @@ import { firstListener } from '../../../parent/kids/spawn/server-command.js'
 import type { Parent } from '../../../parent/loop/parent.js'
 import { identityOf } from '../../../system/processes/identity.js'
 import { readOrEmpty } from '../../../system/processes/proc.js'
-import { type Listener, reopenListener } from '../../../system/sockets/listeners.js'
+import {
+  type Listener,
+  reopenListener,
+  reopenOnNewPort,
+} from '../../../system/sockets/listeners.js'
 import { openListener } from '../../../system/sockets/new-listener.js'
 import { openListeners } from '../../../system/sockets/open-listeners.js'
 import { linkBack, withLink } from '../../../system/sockets/socket-file.js'
-import { UnboundSockets } from '../../../system/sockets/unbound.js'
+import { maxSharedListeners, UnboundSockets } from '../../../system/sockets/unbound.js'
 import type { PlaceAnswer, PlaceQuestion } from '../places.js'
 import { KeptAddresses } from './kept-addresses.js'
 import { pipesForPlaces } from './place-pipes.js'
@@ -37,6 +41,8 @@ export class ProgramPlaces {
   readonly #isTrial: boolean
   /** Which socket a listener was that kids have inherited. */
   readonly #spares = new Map<ListenerNumber, number>()
+  /** Which kid has opened each listener of `listen(0)`. */
+  readonly #openers = new Map<ListenerNumber, KidNumber>()
   /** One question after another: two kids may ask for the same place at the same time. */
   #last: Promise<unknown> = Promise.resolve()
 
@@ -110,7 +116,10 @@ export class ProgramPlaces {
     if ('listener' in question) {
       const { type, listener } = question
       // A kid may name any number. It can free only what its program has asked for.
-      const atOnce = type === 'free' && state.kids.get(kid)?.listensAt?.has(listener) === true
+      const { listensAt, stage } = state.kids.get(kid) ?? {}
+      // The program has looked for a free port, as get-port does. Now that port must be free.
+      const wasProbe = stage === 'pending' && this.#openers.get(listener) === kid
+      const atOnce = (type === 'free' || wasProbe) && listensAt?.has(listener) === true
       if (listener < state.listeners.length) this.#close(kid, listener, atOnce)
       return { type: 'alone' }
     }
@@ -149,6 +158,35 @@ export class ProgramPlaces {
     return answer
   }
 
+  /**
+   * The first `listen(0)` of each kid shares one listener, which never is one with a fixed port. A
+   * listener's name is the address that was asked for, and survives an upgrade.
+   */
+  async #openAnyPort(kid: KidNumber, address: TcpAddress): Promise<PlaceAnswer> {
+    const { state, listeners, options } = this.#parent
+    const isAlike = ({ name }: SocketAddress) => name === address.name
+    const [shared] = this.#listeners(isAlike)
+    if (shared !== undefined) return this.#at([shared])
+    // If a kid of the same release is up without such a port, the program only looks for a free one.
+    const generation = state.kids.get(kid)?.generation
+    const isServing = (other: Kid) => other.stage === 'up' && other.generation === generation
+    if ([...state.kids.values()].some((other) => other.number !== kid && isServing(other))) {
+      return { type: 'alone' }
+    }
+    // Otherwise such a search would use up a socket in every reload.
+    for (const number of this.#listeners(isAlike, false)) {
+      const reopened = reopenOnNewPort(listeners[number] as Listener, options.backlog)
+      if (reopened === undefined) continue
+      listeners[number] = reopened
+      this.#openers.set(number, kid)
+      return this.#at([this.#parent.opened(reopened)])
+    }
+    const answer = await this.#open(address)
+    if (answer.type === 'at')
+      for (const each of answer.places) this.#openers.set(each.listener, kid)
+    return answer
+  }
+
   async #find(
     kid: KidNumber,
     { type, address: text }: Extract<PlaceQuestion, { address: string }>,
@@ -169,7 +207,11 @@ export class ProgramPlaces {
     if (handed >= 0 && handed < this.#handed) return this.#at([handed])
     if (address.kind === 'loopback') return this.#open(address)
     if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
-    if (address.kind === 'tcp' && address.port !== 0) return this.#openTcp(kid, address)
+    if (address.kind === 'tcp') {
+      if (address.port !== 0) return this.#openTcp(kid, address)
+      // A further port is for the program's own use, and its clients must reach this very process.
+      return isFirst ? this.#openAnyPort(kid, address) : { type: 'alone' }
+    }
     const place = formatListenAddress(address)
     const [there] = this.#listeners((its) => formatListenAddress(its) === place)
     if (there !== undefined) {
@@ -177,13 +219,6 @@ export class ProgramPlaces {
       const { file } = this.#parent.listeners[there] ?? {}
       if (file !== undefined) linkBack(file)
       return this.#at([there])
-    }
-    if (address.kind === 'tcp') {
-      // A program that finds its port taken by the kids before listens at any. It is to be where they are. Another port is for
-      // its own use, and what connects there must reach this very process.
-      if (!isFirst) return { type: 'alone' }
-      const [first] = this.#listeners(({ kind }) => kind === 'tcp')
-      if (first !== undefined) return this.#at([first])
     }
     return this.#open(address)
   }
@@ -223,7 +258,10 @@ export class ProgramPlaces {
       return this.#at(opened.map((listener) => this.#keep(listener)))
     } catch (error) {
       const { code = 'EADDRINUSE' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
-      if (code === 'ENOBUFS') return { type: 'alone', isFull: true }
+      if (code === 'ENOBUFS') {
+        const max = maxSharedListeners(address.kind === 'unix' ? 1 : 4)
+        return { type: 'alone', isFull: true, max }
+      }
       if (code === 'EADDRINUSE') {
         // A program that tries its port at one address, and then listens at another, finds its own server there if it is not
         // the first kid. What was free for the first must be free for all.

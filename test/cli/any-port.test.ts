@@ -1,0 +1,107 @@
+/** Which listener a program gets for `listen(0)`, and how many listeners its kids can share. */
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import { bodyOf } from '../clients/http.js'
+import { shortDirectory } from '../harness/places.js'
+import { fixture, freePorts, Run } from '../harness/run.js'
+import { command, Started } from '../harness/started.js'
+
+/** A server of two kids, whose program runs in this mode. */
+async function start(t: Test, mode: string) {
+  const modeFile = join(shortDirectory(t), 'mode')
+  writeFileSync(modeFile, mode)
+  const port = await freePorts()
+  const env = { PORT: `${port}`, MODE_FILE: modeFile }
+  const run = new Run(t, ['--kids', '2', fixture('listening/any-port.cjs')], { env })
+  let { pid } = await run.ready()
+  let reloads = 0
+  return {
+    run,
+    port,
+    /** The ports that the servers of this name have had, when there have been so many. */
+    async portsOf(name: string, count: number): Promise<number[]> {
+      const pattern = new RegExp(`^${name} on \\d+$`)
+      await run.logged(pattern, count)
+      return run.lines(pattern).map((line) => Number(line.split(' ').at(-1)))
+    },
+    async reload(next = mode): Promise<void> {
+      writeFileSync(modeFile, next)
+      process.kill(pid, 'SIGHUP')
+      await run.logged(/^reloaded/, ++reloads)
+    },
+    async upgrade(): Promise<void> {
+      process.kill(pid, 'SIGUSR2')
+      pid = (await run.logged(/^ready: /, 2)).pid as number
+    },
+  }
+}
+
+test('listen(0): all kids share one port, which survives a reload and an upgrade', async (t) => {
+  const server = await start(t, 'zero')
+  await server.reload()
+  await server.upgrade()
+  const [port = 0, ...others] = await server.portsOf('public', 6)
+  t.strictSame(others, new Array(5).fill(port))
+  t.equal(await bodyOf(port, '/'), 'public')
+})
+
+test('listen(0): a private server of a new release does not get the public port', async (t) => {
+  const server = await start(t, 'public')
+  await server.reload('private')
+  const [port = 0] = await server.portsOf('private', 2)
+  t.not(port, server.port)
+  t.equal(await bodyOf(port, '/'), 'private')
+  t.equal(await bodyOf(server.port, '/'), 'public')
+  await server.run.stop(t)
+})
+
+test('listen(0): a port that a kid has found is free, also in reloads', async (t) => {
+  const server = await start(t, 'findsFree')
+  await server.reload()
+  await server.reload()
+  await server.run.logged(/^found port/, 6)
+  t.strictSame(server.run.lines(/^found port/), new Array(6).fill('found port: ECONNREFUSED'))
+  await server.run.stop(t)
+})
+
+test('listen(0): a program can listen on the port that it has found', async (t) => {
+  const server = await start(t, 'usesFree')
+  await server.run.logged(/^has the found port/, 2)
+  t.strictSame(server.run.lines(/^has the found/), new Array(2).fill('has the found port: true'))
+  const [port = 0] = await server.portsOf('public', 2)
+  t.equal(await bodyOf(port, '/'), 'public')
+  await server.run.stop(t)
+})
+
+test('listen(0): a kid that has found the public port in use gets that port', async (t) => {
+  const server = await start(t, 'probes')
+  await server.reload()
+  await server.upgrade()
+  t.strictSame(await server.portsOf('public', 6), new Array(6).fill(server.port))
+})
+
+/** The number of shared listeners depends on the descriptor limit. */
+async function startWithLimit(t: Test, limit: number, count: number, kids: number) {
+  const port = await freePorts()
+  const limited = ['sh', '-c', `ulimit -n ${limit} && exec "$@"`, 'sh', process.execPath]
+  const words = [...limited, command, '--kids', `${kids}`, fixture('listening/many-ports.cjs')]
+  const run = new Started(words, { env: { PORT: `${port}`, COUNT: `${count}` } })
+  t.teardown(() => run.killAll())
+  return run
+}
+
+test('two kids share 32 listeners under a limit of 1024 descriptors', async (t) => {
+  const run = await startWithLimit(t, 1_024, 32, 2)
+  const { addresses, kids } = await run.ready()
+  t.strictSame([addresses.length, kids], [32, 2])
+  t.equal(await bodyOf(addresses[31] as string, '/'), '32')
+  t.strictSame(run.lines(/only this kid|EADDRINUSE/), [])
+})
+
+test('the log names the limit of shared listeners when a program exceeds it', async (t) => {
+  const run = await startWithLimit(t, 1_024, 33, 1)
+  const { msg } = await run.logged(/^only this kid serves/)
+  t.match(msg, /127\.0\.1\.33:\d+, .* can share 32 addresses/)
+})
