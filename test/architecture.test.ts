@@ -381,7 +381,7 @@ const madeUp: Readonly<Record<string, string>> = {
   'parent/e.ts': `log.error(\`no reload: \${reasonOf(error)}\`)`,
   // First lines, and words.
   'package.ts': 'export const a = 1\n',
-  'index.ts': '/** Made for the Workers. */\n',
+  'index.ts': '/** Made for the Helpers. */\n',
   'cli/main.ts': '#!/usr/bin/env node\n/** Not in a worker thread. */\n',
 }
 
@@ -402,7 +402,7 @@ t.test('each kind of fault is found, and nothing else', async (t) => {
     'core/looks.ts uses Math.random: the core never guesses',
     'core/pid.ts uses process: the core is told all it needs',
     'core/up.ts imports parent/up.ts: core is not above parent',
-    'index.ts says "Workers"',
+    'index.ts says "Helpers"',
     'kid/b.ts imports native/preforkd.node: src/system is the only door to the addon',
     "kid/b.ts reaches for Node's private _handle",
     'odds/a.ts imports ./gone.js, which is not in src',

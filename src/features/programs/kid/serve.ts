@@ -2,7 +2,6 @@
 
 import { EventEmitter, once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
-import { syncBuiltinESMExports } from 'node:module'
 import type { Server, Socket } from 'node:net'
 import { type Held, slotOf } from '../../../kid/kernel/contract.js'
 import type {
@@ -26,14 +25,15 @@ import { encrypts, httpKindOf, speaksHttp } from '../../http/server/kinds.js'
 import type { InheritedListener } from '../unit/kid/member.js'
 import { UnitPrimary } from '../unit/kid/primary.js'
 import { UnitWorker } from '../unit/kid/worker.js'
-import { shareDatagrams } from './alone.js'
 import { AppConnection } from './app-connection.js'
+import { publishSocket } from './channels.js'
 import { ProgramCluster, type Role } from './cluster.js'
+import { shareFixedUdpPorts } from './datagrams.js'
 import { listenFor, programOf } from './exported.js'
 import { exitWhenIdle, watchConnects } from './job.js'
 import { noticeMcp } from './mcp.js'
 import type { Claims } from './places.js'
-import { type Listening, Servers } from './servers.js'
+import { type Listening, type ServerEvents, Servers } from './servers.js'
 import { shareTickets } from './tickets.js'
 import { UnfinishedWork } from './unfinished/work.js'
 
@@ -89,7 +89,8 @@ export class App {
     this.#connects = this.#hasClients ? undefined : watchConnects()
     // Any number of connections may wait until the program listens again.
     this.#news.setMaxListeners(0)
-    this.#servers = new Servers(claims, {
+    const isWorker = this.#settings.primaryPid !== undefined
+    const events: ServerEvents = {
       listening: (listening) => this.#onListening(listening),
       closed: (listening) => this.#onClosed(listening),
       alone: (place, server, asked) => {
@@ -101,10 +102,10 @@ export class App {
           `the program also listens on ${place}, which only one kid can open: add it to listen\n`,
         )
       },
-    })
-    if (this.#settings.primaryPid !== undefined) {
-      shareDatagrams()
-      syncBuiltinESMExports()
+    }
+    this.#servers = new Servers(claims, events, isWorker)
+    if (isWorker) {
+      shareFixedUdpPorts()
       this.#worker = new UnitWorker(own, inherited, () => this.#servers.all)
       return
     }
@@ -250,15 +251,15 @@ export class App {
   #give(socket: ConnectionSocket, kid: Kid, server: Server): void {
     if (!this.#servers.admit(server, socket)) return
     const attached = this.#attached.get(server)
-    if (attached !== undefined) {
-      attached.begin(socket, kid)
-      return
+    if (attached !== undefined) attached.begin(socket, kid)
+    else {
+      const slot = slotOf(kid)
+      // What is to end after a time keeps its slot.
+      const mayRest = this.#settings.connectionTimeout === undefined && !encrypts(server)
+      if (slot !== undefined && mayRest) (socket.owner as AppConnection).mayRest(slot)
+      server.emit('connection', socket)
     }
-    const slot = slotOf(kid)
-    // What is to end after a time keeps its slot.
-    const mayRest = this.#settings.connectionTimeout === undefined && !encrypts(server)
-    if (slot !== undefined && mayRest) (socket.owner as AppConnection).mayRest(slot)
-    server.emit('connection', socket)
+    publishSocket(socket)
   }
 
   #onListening(listening: Listening): void {
