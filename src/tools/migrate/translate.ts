@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, relative, resolve } from 'node:path'
+import { callsClusterFork } from './cluster-forks.js'
 import type { Pm2App } from './ecosystem.js'
 import { fieldsOf, instanceName, outcomeOf, pathOf, type Setting } from './fields.js'
 import { type NodeProgram, programOf, wordsOf } from './program.js'
@@ -55,6 +56,13 @@ export function translate(app: Pm2App, place: Place): Migrated {
     sheet.set('listen', 'off', 'name')
     sheet.note('its name says that it has no clients: leave this out if it listens', 'listen')
   }
+  if (isInClusterMode(fields) && callsClusterFork(program.path)) {
+    sheet.set('clusterPrimary', 'off', 'exec_mode')
+    sheet.note(
+      'the app calls cluster.fork(), in a branch that never ran under pm2',
+      'clusterPrimary',
+    )
+  }
   if (fields.has('wait_ready')) {
     sheet.note("leave waitReady out if the program never calls process.send('ready')", 'wait_ready')
   }
@@ -64,6 +72,12 @@ export function translate(app: Pm2App, place: Place): Migrated {
   addLog(sheet, fields, cwd, place)
   addVariables(sheet, fields, program, place)
   return { name, settings, notes }
+}
+
+/** Without `exec_mode`, pm2 chooses its cluster mode if `instances` is given. */
+function isInClusterMode(fields: Fields): boolean {
+  const mode = fields.get('exec_mode')
+  return mode === undefined ? fields.has('instances') : /cluster/.test(String(mode))
 }
 
 function addNodeArgs(

@@ -44,6 +44,24 @@ t.test('an app that is called like one without clients', async (t) => {
   }
 })
 
+t.test('an app in cluster mode whose own code forks gets clusterPrimary off', async (t) => {
+  const forks = 'if (cluster.isPrimary) cluster.fork()'
+  for (const [fields, more, isSet] of [
+    [{ exec_mode: 'cluster' }, { 'a.js': forks }, true],
+    [{ instances: 2 }, { 'a.js': "import './b.js'", 'b.ts': forks }, true],
+    [{ instances: 2 }, { 'a.js': "const { fork } = require('node:cluster')" }, true],
+    [{ instances: 2, exec_mode: 'fork' }, { 'a.js': forks }, false],
+    [{}, { 'a.js': forks }, false],
+    [{ instances: 2 }, { 'a.js': `require('./a'); child_process.fork('b')\n// ${forks}` }, false],
+    [{ instances: 2 }, {}, false],
+  ] as const) {
+    const written = await app(t, { script: './a.js', ...fields }, { more })
+    const title = JSON.stringify([fields, more])
+    t.equal(written.includes("clusterPrimary: 'off'"), isSet, title)
+    t.equal(written.includes('// clusterPrimary: the app calls cluster.fork()'), isSet, title)
+  }
+})
+
 t.test('a typical app', async (t) => {
   const fields = {
     name: 'shop',
