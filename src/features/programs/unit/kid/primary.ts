@@ -25,6 +25,8 @@ interface WorkerState {
   readonly instance: string
   hasListened: boolean
   isDrained: boolean
+  /** It was forked while the unit drained, and has no listeners. */
+  readonly isLate: boolean
 }
 
 export class UnitPrimary extends UnitMember {
@@ -87,6 +89,10 @@ export class UnitPrimary extends UnitMember {
     this.#onFirstFork()
     this.hasForked = true
     this.kid.beforeEndSignal = (hasHandler) => this.#endWorkers(hasHandler)
+    process.on('exit', () => {
+      // One that is still starting would crash with EPIPE.
+      for (const [worker, { isLate }] of this.#workers) if (isLate) worker.process.kill('SIGKILL')
+    })
     this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
     this.reportServed(this.#isServed)
   }
@@ -148,7 +154,7 @@ export class UnitPrimary extends UnitMember {
       return
     }
     this.request({ type: 'spawned', kid, pid: child.pid })
-    const state = { instance, hasListened: false, isDrained: false }
+    const state = { instance, hasListened: false, isDrained: false, isLate: this.kid.parts.signal.aborted }
     this.#workers.set(worker, state)
     releaseSentSockets(child)
     child.on('message', (message) => message === 'ready' && this.request({ type: 'ready', kid }))

@@ -164,7 +164,7 @@ export class Units implements Attached {
     const count = `${workers} ${workers === 1 ? 'worker' : 'workers'}`
     log.info(
       { kid: primary.number, workers },
-      `the program forks ${count} with node:cluster, so it decides their number and is replaced as a whole; for a pool of kids under preforkd's own scheduling, set clusterPrimary to off`,
+      `the program forks ${count} with node:cluster, so it decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
     )
     const { given, maxKids } = parent.optionsOf(generation)
     const option = ['kids', 'maxKids'].find((name) => given.includes(name as never))
