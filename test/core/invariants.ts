@@ -147,7 +147,8 @@ export function stepFaults(
   const expect = (holds: boolean, sentence: Sentence) => {
     if (!holds) faults.push(sentence())
   }
-  const spawns = effects.filter(({ type }) => type === 'spawn').length
+  // Programs fork their workers when they like.
+  const spawns = event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
   expect(spawns <= (event.type === 'turn' ? 1 : 0), () => 'at most one spawn, and in a turn')
   expect(spawns === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
   // Made smaller, it may be too large for a while; it never grows beyond.
@@ -250,7 +251,8 @@ function placeFaults(
 ): string[] {
   const faults: string[] = []
   const processes = after.kids.size
-  if (effects.some(({ type }) => type === 'spawn') && processes > after.settings.maxKids) {
+  const spawns = event.type !== 'fork' && effects.some(({ type }) => type === 'spawn')
+  if (spawns && processes > after.settings.maxKids) {
     faults.push('a kid has its successor beside it')
   }
   const leaves = effects.filter(({ type }) => type === 'leaving').length

@@ -1,4 +1,4 @@
-/** The cluster that programs see: their kids talk to each other and to a primary, and some programs fork. */
+/** The cluster that programs see: their kids talk to each other and to a primary. For programs that fork, see units.test.ts. */
 
 import { bodyOf, jsonOf } from '../clients/http.js'
 import { until } from '../harness/processes.js'
@@ -9,8 +9,6 @@ interface Told {
   readonly isPrimary?: boolean
   readonly heard: readonly string[]
   readonly others?: readonly string[]
-  readonly NAME?: string
-  readonly index?: string
 }
 
 const ask = (served: Served, path = '') => jsonOf<Told>(served, `/${path}`)
@@ -78,66 +76,41 @@ withServer(
   },
 )
 
+for (const clusterPrimary of ['on', 'off'] as const)
+  withServer(
+    `a message that nobody takes is named once, with clusterPrimary ${clusterPrimary}`,
+    {
+      ...fixtures('sends-in-vain'),
+      clusterPrimary,
+      kids: 1,
+      logs: [/^kid 1 sends messages by process\.send that nobody takes: \{"for":"nobody"\}$/],
+    },
+    async (t, served) => {
+      await ask(served)
+      await ask(served)
+      await served.logged(/nobody takes/)
+      t.equal(served.log.filter(({ msg }) => /nobody takes/.test(msg)).length, 1)
+    },
+  )
+
 withServer(
-  'a message that nobody takes is named once',
-  {
-    ...fixtures('sends-in-vain'),
-    kids: 1,
-    logs: [/^kid 1 sends messages by process\.send that nobody takes: \{"for":"nobody"\}$/],
-  },
+  'with clusterPrimary off no kid is the primary, and messages still reach the others',
+  { ...fixtures('talks'), kids: 3, clusterPrimary: 'off' },
   async (t, served) => {
-    await ask(served)
-    await ask(served)
-    await served.logged(/nobody takes/)
-    t.equal(served.log.filter(({ msg }) => /nobody takes/.test(msg)).length, 1)
+    const { id } = await ask(served, 'hello')
+    const told = await askUntil(served, 3, (kid) => kid.id === id || kid.heard.length > 0)
+    t.same(
+      told.map(({ isPrimary, heard }) => [isPrimary, heard]),
+      told.map((kid) => [false, kid.id === id ? [] : ['/hello']]),
+    )
   },
 )
 
 withServer(
-  'a program that forks is its own primary, and the kids are what it has forked',
-  {
-    ...fixtures('forks-as-told'),
-    kids: 2,
-    logs: [/^kid \d ended with exit code 1/, /^kid \d died/],
-  },
+  'with clusterPrimary off the branch that forks never runs, and kids sizes the pool',
+  { ...fixtures('forks'), env: { PORT: '8000' }, kids: 3, clusterPrimary: 'off' },
   async (t, served) => {
-    const [first, second] = await askAll(served, 2)
-    t.match(first, { id: 2, NAME: 'a', index: '0' })
-    t.match(second, { id: 3, NAME: 'b', index: '1' })
-    await served.logged(/^listening 3 127\.0\.0\.1$/)
-    const figures = await served.logged(/^figures \d+$/)
-    t.equal(await bodyOf(Number(figures.msg.split(' ')[1])), 'of the primary')
-
-    const { id } = await ask(served, 'hello')
-    const both = await askUntil(served, 2, ({ heard }) => heard.length > 0)
-    t.same(
-      both.map(({ heard }) => heard),
-      [[`/hello from ${id}`], [`/hello from ${id}`]],
-    )
-
-    await ask(served, 'exit').catch(() => {})
-    await served.logged(/^exit \d 1 /)
-    await served.logged(/^successor 4$/)
-    await served.logged(/^listening 4 127\.0\.0\.1$/)
-
-    await served.server.reload()
-    await served.until(() => served.living.length === 3, 'old kids to end')
-    t.same(
-      (await askAll(served, 2)).map(({ id, NAME }) => [id, NAME]),
-      [
-        [6, 'a'],
-        [7, 'b'],
-      ],
-    )
-    t.same(
-      served.log.flatMap(({ msg }) => /^online (\d)$/.exec(msg)?.[1] ?? []).sort(),
-      ['2', '3', '4', '6', '7'],
-      'each primary hears only of its own generation',
-    )
-    t.equal(
-      served.counters.spawns,
-      7,
-      'what the old primary does to its kids at its end changes nothing',
-    )
+    t.match(await bodyOf(served), /^true \d/)
+    t.equal(served.counters.spawns, 3)
   },
 )

@@ -1,0 +1,197 @@
+/** Units: when a program that forks is up, and what replaces it. */
+
+import t from 'tap'
+import type { Effect } from '../../src/core/events.js'
+import { primaryOf } from '../../src/core/kids/primary.js'
+import type { CoreSettings } from '../../src/core/settings.js'
+import type { StartRules } from '../../src/core/units/unit-record.js'
+import { ofType, Scene } from './scene.js'
+
+const never = Number.POSITIVE_INFINITY
+const kidsOf = (effects: Effect[], type: 'up' | 'leave' | 'spawn' | 'kill' | 'order') =>
+  ofType(effects, type).map(({ kid }) => kid)
+
+/** A server with two listeners, and a pool of three for a program that does not fork. */
+class UnitScene extends Scene {
+  rules: StartRules = { hasClients: true, awaitsReady: false, isTrial: false }
+
+  constructor(changes: Partial<CoreSettings> = {}) {
+    const pool = { startKids: 3, maxKids: 3, leastKids: 3, depthKnown: [true, true] }
+    super({ ...pool, startsAlone: true, asksFirst: true, readyTimeout: never, ...changes })
+    this.turn()
+  }
+
+  /** Kid 1 is up, with the workers 2 and 3 at listener 0. */
+  static running(changes?: Partial<CoreSettings>): UnitScene {
+    const scene = new UnitScene(changes)
+    for (const worker of scene.fork(1, 2)) scene.listen(worker)
+    scene.pass(200)
+    return scene
+  }
+
+  /** Returns the numbers of the workers. */
+  fork(kid: number, count: number): number[] {
+    const { rules } = this
+    const isFirst = this.kid(kid).unit === undefined
+    const workers = Array.from({ length: count }, (_, index) =>
+      kidsOf(this.feed({ type: 'fork', kid, index, listeners: [], rules }), 'spawn'),
+    )
+    if (isFirst && this.kid(kid).slots === 0) this.load(kid)
+    return workers.flat()
+  }
+
+  load(kid: number): Effect[] {
+    return this.says(kid, 'idle 10 pings')
+  }
+
+  listen(kid: number, listener = 0): Effect[] {
+    this.feed({ type: 'listens', kid, listener, on: true })
+    return [...(this.kid(kid).readySlots > 0 ? [] : this.load(kid)), ...this.turn()]
+  }
+
+  exit(kid: number, isCrash = true): Effect[] {
+    return [
+      ...this.feed({ type: 'workerExit', kid, isCrash, isReplaced: false }),
+      ...this.reaped(kid),
+    ]
+  }
+
+  /** Returns the number of the first new kid. */
+  reload(): number {
+    this.feed({ type: 'reload', settings: this.state.settings })
+    return kidsOf(this.turn(), 'spawn')[0] as number
+  }
+}
+
+t.test('a unit comes up as a whole, and the pool starts no other kid', async (t) => {
+  const scene = new UnitScene()
+  scene.fork(1, 2)
+  scene.listen(2)
+  t.same(kidsOf([...scene.rush(), ...scene.pass(5_000)], 'order'), [], 'worker 3 still loads')
+  scene.listen(3)
+  t.same(kidsOf(scene.pass(100), 'up'), [2, 3, 1])
+  t.equal(scene.those('ordered').length, 1)
+  t.equal(scene.does(1), 'idle', 'the primary listens nowhere, and gets no order')
+  t.equal(scene.counters.spawns, 3)
+  t.equal(primaryOf(scene.state), undefined, 'the parent relays no messages to it')
+})
+
+t.test('a unit that listens nowhere is never up, unless it has no clients', async (t) => {
+  for (const hasClients of [true, false]) {
+    const scene = new UnitScene()
+    scene.rules = { ...scene.rules, hasClients }
+    scene.load(scene.fork(1, 1)[0] as number)
+    t.same(kidsOf(scene.pass(600_000), 'up'), hasClients ? [] : [2, 1])
+  }
+})
+
+for (const [title, listeners, waitMs] of [
+  ['with as many workers on the same port', [0, 0], 100],
+  ['with a further worker that never listens', [0, 0, undefined], 1_000],
+  ['with fewer workers', [0], 10_000],
+  ['with another port', [1, 1], 10_000],
+] as const) {
+  t.test(`in a reload, a unit ${title} takes over after ${waitMs} ms`, async (t) => {
+    const scene = UnitScene.running()
+    const workers = scene.fork(scene.reload(), listeners.length)
+    for (const [i, worker] of workers.entries()) {
+      if (listeners[i] === undefined) scene.load(worker)
+      else scene.listen(worker, listeners[i])
+    }
+    t.same(kidsOf(scene.pass(waitMs - 1), 'leave'), [])
+    const effects = scene.pass(1)
+    t.same(kidsOf(effects, 'leave'), [2, 3, 1])
+    t.equal(ofType(effects, 'reloaded').length, 1)
+  })
+}
+
+t.test('a unit that drops a worker is up within readyTimeout', async (t) => {
+  const scene = UnitScene.running({ readyTimeout: 4_000 })
+  scene.listen(scene.fork(scene.reload(), 1)[0] as number)
+  t.equal(ofType(scene.pass(3_000), 'reloaded').length, 1)
+})
+
+t.test(
+  'a crash during the start fails a reload, and the old unit is still replaced as one',
+  async (t) => {
+    const scene = UnitScene.running()
+    const [, second] = scene.fork(scene.reload(), 2)
+    t.same(kidsOf(scene.exit(second as number), 'leave').slice(0, 2), [4, 5])
+    scene.listen(5)
+    t.same(kidsOf(scene.pass(1_000), 'up'), [])
+    scene.exit(5, false)
+    t.match(ofType(scene.reaped(4), 'reloadFailed'), [{ kid: 4 }])
+    t.same(kidsOf(scene.pass(60_000), 'spawn'), [], 'generation 1 is known to fork')
+    t.same(scene.states(), ['idle', 'idle', 'idle'])
+  },
+)
+
+t.test('a worker that ends as intended during the start fails nothing', async (t) => {
+  const scene = UnitScene.running()
+  const [once, ...others] = scene.fork(scene.reload(), 3)
+  scene.exit(once as number, false)
+  for (const worker of others) scene.listen(worker)
+  t.equal(ofType(scene.pass(100), 'reloaded').length, 1)
+})
+
+t.test('the first start survives three crashes of a worker, and a trial none', async (t) => {
+  for (const isTrial of [false, true]) {
+    const scene = new UnitScene()
+    scene.rules = { ...scene.rules, isTrial }
+    let crashes = 0
+    while (!scene.kid(1).wasAsked && crashes < 10) {
+      scene.exit(scene.fork(1, 1)[0] as number)
+      crashes++
+    }
+    t.equal(crashes, isTrial ? 1 : 4)
+  }
+})
+
+t.test('a crash replaces the unit after 5 s, unless the primary forks again', async (t) => {
+  for (const reforks of [true, false]) {
+    const scene = UnitScene.running()
+    scene.exit(2)
+    t.same(kidsOf(scene.pass(4_999), 'spawn'), [])
+    if (reforks) scene.fork(1, 1)
+    t.same(kidsOf(scene.pass(1), 'spawn'), reforks ? [] : [4])
+    t.equal(scene.does(3), 'idle', 'the old unit serves meanwhile')
+  }
+})
+
+t.test('a limit of one worker replaces the whole unit, once the next is up', async (t) => {
+  const scene = UnitScene.running()
+  scene.feed({ type: 'recycle', kid: 3, reason: 'maxRss' })
+  t.same(kidsOf(scene.pass(20_000), 'spawn'), [4])
+  t.same(scene.those('leaving'), [])
+  for (const worker of scene.fork(4, 2)) scene.listen(worker)
+  t.match(ofType(scene.pass(100), 'leaving'), [{ kid: 1, reason: 'maxRss (its worker kid 3)' }])
+  t.same(scene.those('leaving'), [1, 2, 3])
+})
+
+t.test('a unit leaves only when the whole pool that replaces it is up', async (t) => {
+  const scene = UnitScene.running()
+  scene.reload()
+  for (const kid of [4, 5]) t.same(kidsOf([...scene.load(kid), ...scene.turn()], 'leave'), [])
+  t.same(kidsOf(scene.load(6), 'leave'), [2, 3, 1])
+})
+
+t.test(
+  'with reloadStep 0, the next primary starts when the last old worker has gone',
+  async (t) => {
+    const scene = UnitScene.running({ reloadStep: 0 })
+    t.equal(scene.reload(), undefined)
+    t.same(scene.those('leaving'), [1, 2, 3])
+    scene.reaped(1)
+    scene.reaped(2)
+    t.same(kidsOf(scene.pass(2_000), 'spawn'), [])
+    scene.reaped(3)
+    t.same(kidsOf(scene.turn(), 'spawn'), [4])
+  },
+)
+
+t.test('a worker that is forked while its unit drains is told to leave at once', async (t) => {
+  const scene = UnitScene.running()
+  scene.stop()
+  scene.turn()
+  t.equal(scene.does(scene.fork(1, 1)[0] as number), 'leaving')
+})

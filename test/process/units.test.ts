@@ -1,0 +1,234 @@
+/** Programs that fork, as their operator meets them: with the command, and real clients. */
+
+import { readFileSync } from 'node:fs'
+import { test } from 'tap'
+import { ask, bodyOf, jsonOf } from '../clients/http.js'
+import { Client } from '../clients/tcp.js'
+import { complaints } from '../harness/complaints.js'
+import { isAlive, lookAt, until } from '../harness/processes.js'
+import { freePorts } from '../harness/run.js'
+import { ForkingServer, type Identity } from './units.js'
+
+const anyPort = ['--listen', '127.0.0.1:0']
+const ofRelease = (name: string) => (identity: Identity) => identity.release === name
+const parentOf = (pid: number) => lookAt(pid)?.parent as number
+const untilGone = (...pids: number[]) => until(() => !pids.some(isAlive), `${pids} to end`)
+
+test('reloads between forking and non-forking releases lose no request', async (t) => {
+  const port = await freePorts(2)
+  const plan = { port, workers: ['asks', 'asks', 'job'] } as const
+  const server = await ForkingServer.ready(t, plan, ['--kids', '3'])
+  await server.startTraffic()
+  t.match(await server.meet(2), [
+    { id: 1, instance: '0' },
+    { id: 2, instance: '1' },
+  ])
+  t.match(await server.reload({ release: 'two' }), /^reloaded/)
+  t.match(await server.meet(2, ofRelease('two')), [{ id: 1 }, { id: 2 }], 'ids start at 1 again')
+  t.match(await server.reload({ release: 'pool', workers: [] }), /^reloaded/)
+  const kids = await server.meet(3, ofRelease('pool'))
+  t.same(
+    kids.map(({ pid }) => parentOf(pid)),
+    Array(3).fill(server.run.pid),
+    'a pool of 3 kids',
+  )
+  t.match(await server.reload({ release: 'three' }), /^reloaded/)
+  await untilGone(...kids.map(({ pid }) => pid))
+  await server.meet(2, ofRelease('three'))
+  await server.stopTraffic()
+  t.equal(server.run.lines(/^the program forks 3 workers .* clusterPrimary/).length, 3)
+  await server.run.stop(t)
+  t.strictSame(complaints(server.run.log), [])
+})
+
+test('a worker that crashes at its start fails the reload, although the primary listens', async (t) => {
+  const port = await freePorts(2)
+  const plan = { port, primaryPort: port + 1, reforks: true, handlesSigterm: true }
+  const server = await ForkingServer.ready(t, plan, ['--kids', '4'])
+  await server.run.logged(/^kids is 4, but the program forks 2 workers/)
+  await server.startTraffic()
+  await server.startTraffic(port + 1)
+  t.match(
+    await server.reload({ release: 'bad', workers: ['web', 'broken'] }),
+    /^reload failed: Error: a broken worker.*generation 1 goes on/,
+  )
+  t.equal((await server.ask()).release, 'one')
+  t.same(server.run.lines(/^one: the primary got SIGTERM/), [])
+  t.match(await server.reload({ release: 'two' }), /^reloaded/)
+  await server.run.logged(/^one: the primary got SIGTERM/)
+  t.match(await jsonOf(port + 1, '/'), { release: 'two' }, 'the port of the primary')
+  await server.stopTraffic()
+  await server.run.stop(t)
+})
+
+test('--check fails if a worker crashes, and passes with one that never listens', async (t) => {
+  const bad = new ForkingServer(t, { workers: ['broken'], stays: true }, ['--check', ...anyPort])
+  t.equal(await bad.run.end(t), 3)
+  t.match(bad.run.stderr, /no kid can start: Error: a broken worker/)
+  const good = new ForkingServer(t, { workers: ['web', 'job'] }, ['--check', ...anyPort])
+  t.equal(await good.run.end(t), 0, good.run.stderr)
+})
+
+test('the primary gets SIGTERM only when its workers have finished their requests', async (t) => {
+  const server = await ForkingServer.ready(t, { workers: ['web'], handlesSigterm: true }, anyPort)
+  const { pid } = await server.ask()
+  const held = server.ask('/hold')
+  await server.run.logged(/^one: holds a request/)
+  t.match(await server.reload({ release: 'two' }), /^reloaded/)
+  await server.meet(1, ofRelease('two'))
+  t.same(server.run.lines(/got SIGTERM/), [])
+  process.kill(pid, 'SIGUSR2')
+  t.match(await held, { release: 'one' })
+  await server.run.logged(/^one: the primary got SIGTERM/)
+  await untilGone(pid)
+  await server.run.stop(t)
+})
+
+test('a primary that forks again at every exit leaves no process in a stop', async (t) => {
+  const server = await ForkingServer.ready(
+    t,
+    { reforks: true, workersHandleSigterm: true },
+    anyPort,
+  )
+  await server.run.stop(t)
+  t.ok(server.run.lines(/^one: a worker got SIGTERM/).length >= 2, 'the handlers of workers ran')
+  t.strictSame(complaints(server.run.log), [])
+})
+
+test('a crashed worker is left to the primary, and a crashed primary refuses no client', async (t) => {
+  const port = await freePorts()
+  const server = await ForkingServer.ready(t, { port, workers: ['web'], reforks: true })
+  const first = await server.ask()
+  const primary = parentOf(first.pid)
+  await ask(port, '/exit')
+  const second = await server.ask()
+  t.match(second, { id: 2, instance: '0' })
+  t.equal(parentOf(second.pid), primary)
+  process.kill(primary, 'SIGKILL')
+  await untilGone(second.pid)
+  t.match(await server.ask(), { id: 1 })
+  await server.run.stop(t)
+})
+
+test('a crash that the primary does not make up for replaces the unit', async (t) => {
+  const port = await freePorts()
+  const server = await ForkingServer.ready(t, { port, workers: ['web'], stays: true })
+  const primary = parentOf((await server.ask()).pid)
+  await ask(port, '/exit')
+  t.not(parentOf((await server.ask()).pid), primary, 'the client has waited for the next unit')
+  await server.run.logged(/^kid 1 leaves: a worker has crashed, and the program has not forked/)
+  await untilGone(primary)
+  await server.run.stop(t)
+})
+
+test('a primary that hangs is replaced without losing the requests of its workers', async (t) => {
+  const server = await ForkingServer.ready(t, {}, [...anyPort, '--hang-timeout', '3s'])
+  await server.startTraffic()
+  const primary = parentOf((await server.ask('/block-primary')).pid)
+  // An idle kid is pinged only every 10 s, unless somebody asks how it is.
+  await server.ctl('kids')
+  await until(() => !isAlive(primary), 'the primary to be killed', 60_000)
+  await server.stopTraffic()
+  await server.run.logged(/^killed kid 1: hangs/)
+  await server.run.stop(t)
+})
+
+test('workers have the access log, the PROXY protocol, metrics and ctl', async (t) => {
+  const flags = [...anyPort, '--access-log', 'access.log', '--proxy-protocol', 'required']
+  const server = await ForkingServer.ready(t, { reforks: true }, flags)
+  const get = (path: string) => {
+    const header = 'PROXY TCP4 192.0.2.7 192.0.2.1 4000 80\r\n'
+    return new Client(server.run.address(), { send: `${header}GET ${path} HTTP/1.0\r\n\r\n` })
+  }
+  const { text } = await get('/first').outcome
+  const { pid, from }: Identity = JSON.parse(text.slice(text.indexOf('{')))
+  t.equal(from, '192.0.2.7')
+  const accessLog = () => readFileSync(server.deploy.path('access.log'), 'utf8')
+  await until(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
+  const metrics = await bodyOf(server.deploy.path('control'), '/metrics')
+  t.match(metrics, /^preforkd_request_duration_seconds_count\S* 1$/m)
+  t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
+
+  const spinning = get('/spin')
+  const findKid = async () => /^ +([23]) .*GET \/spin/m.exec(await server.ctl('kids'))?.[1]
+  await until(async () => (await findKid()) !== undefined, 'a worker to spin')
+  const kid = await findKid()
+  t.match(await server.ctl('stack', String(kid)), /spinForever/)
+  await server.ctl('kill', String(kid))
+  await spinning.outcome
+  await server.run.logged(new RegExp(`^kid ${kid} died: 1 connection lost`))
+  await server.run.stop(t)
+})
+
+test('maxAge replaces the whole unit without losing a request', async (t) => {
+  const server = await ForkingServer.ready(t, {}, [...anyPort, '--max-age', '2s'])
+  await server.startTraffic()
+  const primary = parentOf((await server.ask()).pid)
+  await server.run.logged(/^kid 1 leaves: maxAge/)
+  await untilGone(primary)
+  await server.stopTraffic()
+  await server.run.stop(t)
+})
+
+test('with waitReady, a unit is up when its worker has sent ready', async (t) => {
+  const flags = [...anyPort, '--wait-ready', 'on']
+  const server = new ForkingServer(t, { workers: ['warms'] }, flags)
+  const warmUp = async (release: string) => {
+    const { msg } = await server.run.logged(new RegExp(`^${release}: warms up`))
+    return () => process.kill(Number(msg.split(' ').at(-1)), 'SIGUSR2')
+  }
+  ;(await warmUp('one'))()
+  await server.run.ready()
+  const reloaded = server.reload({ release: 'two' })
+  const sendReady = await warmUp('two')
+  for (let i = 0; i < 50; i++) t.equal((await server.ask()).release, 'one')
+  sendReady()
+  t.match(await reloaded, /^reloaded/)
+  t.equal((await server.ask()).release, 'two')
+  await server.run.stop(t)
+})
+
+test('a late first fork drains the other kids, and the primary keeps its port', async (t) => {
+  const port = await freePorts()
+  const plan = { port, primaryPort: port, forksAtSignal: true, workers: ['job'] } as const
+  const server = await ForkingServer.ready(t, plan, ['--kids', '2'])
+  const [primary, other] = (await server.meet(2)) as [Identity, Identity]
+  await server.startTraffic()
+  process.kill(primary.pid, 'SIGUSR2')
+  await server.run.logged(/^kid 2 leaves: the program forks/)
+  await untilGone(other.pid)
+  t.equal((await server.ask()).pid, primary.pid)
+  await server.stopTraffic()
+  await server.run.stop(t)
+})
+
+for (const step of ['0', 'all']) {
+  test(`with reloadStep ${step}, a unit is replaced without losing a request`, async (t) => {
+    const server = await ForkingServer.ready(t, {}, [...anyPort, '--reload-step', step])
+    const old = await server.meet(2)
+    await server.startTraffic()
+    t.match(await server.reload({ release: 'two' }), /^reloaded/)
+    await server.meet(2, ofRelease('two'))
+    if (step === '0')
+      t.same(
+        old.filter(({ pid }) => isAlive(pid)),
+        [],
+        'the old unit ended first',
+      )
+    await server.stopTraffic()
+    await server.run.stop(t)
+  })
+}
+
+test("with listen 'off', a unit of job workers starts and reloads", async (t) => {
+  const server = await ForkingServer.ready(t, { workers: ['job'] }, ['--listen', 'off'])
+  t.match(await server.reload({ release: 'two' }), /^reloaded/)
+  await server.run.stop(t)
+  t.strictSame(complaints(server.run.log), [])
+})
+
+test('workers do not outlive a parent that is killed', async (t) => {
+  const server = await ForkingServer.ready(t, { workers: ['web', 'job'] }, anyPort)
+  server.run.signal('SIGKILL')
+  t.equal(await server.run.end(t), 'SIGKILL')
+})

@@ -1,0 +1,116 @@
+/** Runs test/fixtures/listening/unit.cjs, a program that forks as a plan says. */
+
+import { copyFileSync } from 'node:fs'
+import type { Test } from 'tap'
+import { jsonOf } from '../clients/http.js'
+import { Traffic } from '../clients/traffic.js'
+import { until } from '../harness/processes.js'
+import { fixture, printed, Run, type RunOptions } from '../harness/run.js'
+import { Deploy } from './deploy.js'
+
+export interface Plan {
+  readonly release?: string
+  /** The role of each worker. With none, the program does not fork. */
+  readonly workers?: readonly ('web' | 'asks' | 'job' | 'broken' | 'warms')[]
+  readonly port?: number
+  readonly primaryPort?: number
+  readonly forksAtSignal?: boolean
+  readonly reforks?: boolean
+  /** The primary stays alive without workers. */
+  readonly stays?: boolean
+  readonly handlesSigterm?: boolean
+  readonly workersHandleSigterm?: boolean
+}
+
+/** Who has answered. */
+export interface Identity {
+  readonly release: string
+  readonly pid: number
+  readonly id?: number
+  readonly instance: string
+  readonly from: string
+}
+
+export class ForkingServer {
+  readonly deploy: Deploy
+  readonly run: Run
+  readonly #t: Test
+  readonly #plan: Plan
+  readonly #traffic: Traffic[] = []
+
+  constructor(t: Test, plan: Plan, flags: readonly string[] = [], options: RunOptions = {}) {
+    this.#t = t
+    this.#plan = plan
+    this.deploy = new Deploy(t)
+    copyFileSync(fixture('listening/unit.cjs'), this.deploy.path('server.cjs'))
+    this.release({})
+    const args = [
+      '--control',
+      this.deploy.path('control'),
+      '--pick',
+      'fair',
+      ...flags,
+      'server.cjs',
+    ]
+    this.run = new Run(t, args, { cwd: this.deploy.directory, ...options })
+    t.teardown(() => Promise.all(this.#traffic.map((each) => each.stop())))
+  }
+
+  static async ready(...args: ConstructorParameters<typeof ForkingServer>): Promise<ForkingServer> {
+    const server = new ForkingServer(...args)
+    await server.run.ready()
+    return server
+  }
+
+  get #where() {
+    return this.#plan.port ?? this.run.address()
+  }
+
+  /** Puts the first plan with these changes on disk. */
+  release(changes: Plan): void {
+    this.deploy.write(JSON.stringify({ ...this.#plan, ...changes }), 'plan.json')
+  }
+
+  /** Settles with the line that says how the reload has ended. */
+  async reload(changes: Plan): Promise<string> {
+    const outcome = /^reload(ed:| failed)/
+    const count = this.run.lines(outcome).length
+    this.release(changes)
+    this.run.signal('SIGHUP')
+    return (await this.run.logged(outcome, count + 1, 60_000)).msg
+  }
+
+  ask(path = '/'): Promise<Identity> {
+    return jsonOf<Identity>(this.#where, path)
+  }
+
+  /** Asks until so many processes have answered that `matches`. Sorted by their instance. */
+  async meet(count: number, matches = (_: Identity) => true): Promise<Identity[]> {
+    const met = new Map<number, Identity>()
+    await until(async () => {
+      const identity = await this.ask()
+      if (matches(identity)) met.set(identity.pid, identity)
+      return met.size === count
+    }, `${count} processes to answer`)
+    return [...met.values()].sort((a, b) => a.instance.localeCompare(b.instance))
+  }
+
+  ctl(...words: string[]): Promise<string> {
+    return printed(this.#t, ['ctl', ...words, '--control', this.deploy.path('control')])
+  }
+
+  /** Starts two clients: one with a new connection for each request, and one that keeps its own. */
+  async startTraffic(where = this.#where): Promise<void> {
+    const clients = [new Traffic(where), new Traffic(where, { keepAlive: true })]
+    this.#traffic.push(...clients)
+    await Promise.all(clients.map((each) => each.next()))
+  }
+
+  /** Asserts that no request of these clients has failed. */
+  async stopTraffic(): Promise<void> {
+    await Promise.all(this.#traffic.map((each) => each.stop()))
+    const answers = this.#traffic.flatMap((each) => each.answers)
+    const failures = answers.filter(({ failed, status }) => failed !== undefined || status !== 200)
+    this.#t.strictSame(failures, [], `none of ${answers.length} requests has failed`)
+  }
+}

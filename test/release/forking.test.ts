@@ -1,0 +1,39 @@
+/** A running server whose program forks is upgraded from the release that imitated node:cluster. */
+
+import { renameSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'tap'
+import { shortDirectory } from '../harness/places.js'
+import { isAlive, until } from '../harness/processes.js'
+import { freePorts } from '../harness/run.js'
+import { ForkingServer } from '../process/units.js'
+import { commandOf, install, noHistory, release, today } from './releases.js'
+
+test('a forking server upgrades from 22686495, and once more, and no request fails', {
+  skip: noHistory,
+}, async (t) => {
+  const path = join.bind(undefined, shortDirectory(t))
+  install(release('22686495'), path('old'))
+  install(today, path('today'))
+  symlinkSync('old', path('current'))
+  const port = await freePorts()
+  const program = commandOf(path('current'))
+  const server = await ForkingServer.ready(t, { port }, ['--kids', '2'], { program })
+  const { run } = server
+  await server.startTraffic()
+  symlinkSync('today', path('next'))
+  renameSync(path('next'), path('current'))
+  let parent = run.pid
+  for (const count of [2, 3]) {
+    const old = parent
+    process.kill(old, 'SIGUSR2')
+    const { msg } = await run.logged(/^(ready: |upgrade failed)/, count)
+    t.match(msg, /^ready: 2 kids/)
+    parent = Number(/pid (\d+)/.exec(msg)?.[1])
+    await until(() => !isAlive(old), 'the old parent to end')
+    t.match(await server.meet(2), [{ id: 1 }, { id: 2 }], 'the workers are those of Node.js')
+  }
+  await server.stopTraffic()
+  process.kill(parent, 'SIGTERM')
+  await run.end(t)
+})
