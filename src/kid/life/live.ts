@@ -8,6 +8,7 @@ import { forbidDump, yieldWhenWoken } from '../../system/processes/process.js'
 import { takeInheritance } from '../kernel/loop/inheritance.js'
 import { makeStdioBlocking } from './blocking-stdio.js'
 import type { KidFeature } from './feature.js'
+import { warningsAboutInternals } from './node-internals.js'
 import { ignore, type Load, OwnKid } from './own-kid.js'
 import { dieWithParent } from './parent-death.js'
 
@@ -63,6 +64,9 @@ async function begin(known: readonly KnownFeature[], load: Load): Promise<OwnKid
   const kid = new OwnKid(inheritance, load)
   // From here on the kid hears `leave` and the parent's death, even while the handler loads.
   kid.start()
+  // All kids run the same Node.js, so one of them warns.
+  if (inheritance.index === 0)
+    for (const text of warningsAboutInternals()) kid.handle.log.warn(text)
   for (const [isFor, load] of known) {
     const feature = isFor(settings) ? (await load()).attach(kid) : undefined
     if (feature !== undefined) kid.features.push(feature)

@@ -1,0 +1,37 @@
+/** The table of Node.js internals is complete, and its probes notice a change. */
+
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { test } from 'tap'
+import { nodeInternals } from '../../src/kid/life/node-internals.js'
+import { shortDirectory } from '../harness/places.js'
+import { serve } from '../harness/run.js'
+
+test('node internals: the table names every private member that the source uses', async (t) => {
+  const source = fileURLToPath(new URL('../../src', import.meta.url))
+  const table = nodeInternals.map(({ name }) => name).join(' ')
+  const used = readdirSync(source, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts') && !file.endsWith('node-internals.ts'))
+    .flatMap((file) => readFileSync(join(source, file), 'utf8').match(/(?<=\.)_[a-z]\w+/g) ?? [])
+  t.ok(used.includes('_load'), 'the search finds private members')
+  t.strictSame(
+    used.filter((name) => !table.includes(name)),
+    [],
+  )
+})
+
+test('node internals: on an untested release, a kid warns of exactly what has changed', async (t) => {
+  const cwd = shortDirectory(t)
+  const preload = `
+    Object.defineProperty(process.versions, 'node', { value: process.versions.node.replace(/\\..*/, '.999.0') })
+    delete process._debugEnd`
+  writeFileSync(join(cwd, 'future.cjs'), preload)
+  writeFileSync(join(cwd, 'handler.mjs'), "export default (socket) => socket.end('served')")
+  const run = await serve(t, ['-r', './future.cjs', '--handler', 'handler.mjs'], { cwd })
+  t.equal(await run.ask(), 'served')
+  await run.stop(t)
+  const warnings = run.lines(/^untested Node\.js/)
+  t.equal(warnings.length, 1, warnings.join('\n'))
+  t.match(warnings[0], /\.999\.0 has changed process\._debugEnd\(\), which preforkd needs for/)
+})
