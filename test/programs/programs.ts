@@ -18,6 +18,8 @@ export interface Program {
   readonly posts?: boolean
   /** Arguments of the program; `PORT` stands for its port. */
   readonly args: readonly string[]
+  /** Further environment variables. */
+  readonly env?: Readonly<Record<string, string>>
   /** Called once after the installation; gets the folder. */
   readonly prepare?: (folder: string) => unknown
   /** Only one kid can serve it, which is never up. preforkd says so in a line like this. */
@@ -66,6 +68,8 @@ export const programs: readonly Program[] = [
     '--bypass-lock',
   ]),
   command('next', 'next/dist/bin/next', ['start', 'next-app', '-p', 'PORT'], {
+    packages: ['next', '@opentelemetry/instrumentation-http'],
+    env: { TRACER: './tried/tracer.cjs' },
     prepare: buildNext,
   }),
   {

@@ -50,7 +50,7 @@ export async function tryProgram(
     NO_UPDATE_CHECK: '1',
   }
   const flags = ['--no-config', '--kids', '2', '--ready-timeout', '60s']
-  const env = { ...process.env, ...quiet, PORT: `${port}` }
+  const env = { ...process.env, ...quiet, ...program.env, PORT: `${port}` }
   const words = [process.execPath, command, ...flags, program.file, ...args]
   const server = new Started(words, { cwd: folder, env, patience })
   const ledger = new Ledger<Protocol>()

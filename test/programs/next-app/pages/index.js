@@ -1,5 +1,7 @@
-// The page that npm run programs asks for; made for each request.
-export const getServerSideProps = async () => ({ props: { what: 'served' } })
+// The page that npm run programs asks for; made for each request. See tried/tracer.cjs.
+export const getServerSideProps = async ({ req }) => ({
+  props: { what: req.isTraced === false ? 'not traced' : 'served' },
+})
 
 export default function Page({ what }) {
   return what
