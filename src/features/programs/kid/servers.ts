@@ -10,7 +10,7 @@ import { asPrimary } from './alone.js'
 import type { AppConnection } from './app-connection.js'
 import { type Asked, askedOf } from './asked.js'
 import { publishListen } from './channels.js'
-import type { Claims, Place } from './places.js'
+import type { Claim, Claims, Place } from './places.js'
 
 /** A server of the program that listens. */
 export interface Listening {
@@ -26,7 +26,7 @@ export interface ServerEvents {
   listening(listening: Listening): void
   closed(listening: Listening): void
   /** The program listens on a place for which there is no listener. Node.js opens it, in each kid. */
-  alone(place: string): void
+  alone(place: string, server: Server, asked: Asked): void
 }
 
 /** The methods of Node.js, for servers that have no listener of ours. */
@@ -40,16 +40,19 @@ const listening = Object.getOwnPropertyDescriptor(Server.prototype, 'listening')
 export class Servers {
   readonly #claims: Claims
   readonly #events: ServerEvents
+  /** Whether this is a worker of the real node:cluster. */
+  readonly #isWorker: boolean
   readonly #listening = new Map<Server, Listening>()
   /** How many connections of the kid each server has. It may have closed, or listen again. */
   readonly #connections = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
   readonly #resolving = new Map<Server, Asked>()
-  /** Whether Node.js opens all places from now on. */
-  #opensAll = false
+  /** Whether a server gets only a listener with the very port or path that it asks for. */
+  #isExact = false
 
   /** Replaces the methods, for the whole process. Call it before the program runs. */
-  constructor(claims: Claims, events: ServerEvents) {
+  constructor(claims: Claims, events: ServerEvents, isWorker = false) {
+    this.#isWorker = isWorker
     this.#claims = claims
     this.#events = events
     const servers = this
@@ -101,13 +104,24 @@ export class Servers {
     })
   }
 
-  /** Has Node.js open all places where the program listens, because the connections of the kid's listeners are not for it. */
-  openAll(): void {
-    this.#opensAll = true
-    for (const listening of [...this.#listening.values()]) {
+  /**
+   * From now on, Node.js opens what the option `listen` does not name. Otherwise a private server of
+   * a primary would get the clients of its workers. `reopens`: also what listens already.
+   */
+  claimExactly(reopens: boolean): void {
+    this.#isExact = true
+    for (const listening of reopens ? [...this.#listening.values()] : []) {
+      const { server, asked, places } = listening
+      if (isExact(asked, places)) continue
       this.#release(listening, true)
-      openAlone(listening.server, listening.asked)
+      this.#events.alone(asked.path ?? `port ${asked.port}`, server, asked)
+      openAlone(server, asked)
     }
+  }
+
+  /** The servers that listen at listeners of the kid. */
+  get all(): Server[] {
+    return [...this.#listening.keys()]
   }
 
   /** Prepares a connection for a server, or drops it if that has as many as it wants. Returns whether the server gets it. */
@@ -145,10 +159,9 @@ export class Servers {
       return
     }
     const isTaken = [...this.#listening.values()].some((other) => isSamePlace(asked, other.asked))
-    const claim = () => (this.#opensAll ? 'alone' : this.#claims.claim(asked, server))
-    const places = isTaken ? { code: 'EADDRINUSE' } : claim()
+    const places = isTaken ? { code: 'EADDRINUSE' } : this.#claim(asked, server)
     if (places === 'alone') {
-      this.#events.alone(asked.path ?? `port ${asked.port}`)
+      this.#events.alone(asked.path ?? `port ${asked.port}`, server, asked)
       openAlone(server, asked)
       return
     }
@@ -167,6 +180,16 @@ export class Servers {
       this.#events.listening(listening)
       server.emit('listening')
     })
+  }
+
+  #claim(asked: Asked, server: Server): Claim {
+    // That is how a worker asks for a port of its own.
+    if (asked.port === 0 && asked.options?.exclusive && this.#isWorker) return 'alone'
+    const claim = this.#claims.claim(asked, server)
+    if (!this.#isExact || claim === 'alone' || 'code' in claim || isExact(asked, claim))
+      return claim
+    this.#claims.release(claim, true)
+    return 'alone'
   }
 
   #close(server: Server, ours?: Listening, callback?: (error?: Error) => void): void {
@@ -188,6 +211,10 @@ export class Servers {
     if (server.listening || this.#connections.has(server)) return
     process.nextTick(() => server.emit('close'))
   }
+}
+
+function isExact({ path, port }: Asked, places: readonly Place[]): boolean {
+  return places.every((place) => (path === undefined ? place.port === port : place.path === path))
 }
 
 function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
