@@ -45,6 +45,8 @@ const rows: readonly Row[] = [
   { file: 'listen.cjs' },
   { file: 'http.cjs' },
   { file: 'dgram.cjs' },
+  { file: 'cluster.cjs' },
+  { file: 'cluster.cjs', flags: hook },
   { file: 'threads.cjs' },
   { file: 'threads.cjs', flags: hook },
 ]

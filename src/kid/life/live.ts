@@ -67,7 +67,7 @@ async function begin(known: readonly KnownFeature[], load: Load): Promise<OwnKid
   // From here on the kid hears `leave` and the parent's death, even while the handler loads.
   kid.start()
   // All kids run the same Node.js, so one of them warns.
-  if (inheritance.index === 0)
+  if (inheritance.index === 0 && settings.primaryPid === undefined)
     for (const text of warningsAboutInternals()) kid.handle.log.warn(text)
   for (const [isFor, load] of known) {
     const feature = isFor(settings) ? (await load()).attach(kid) : undefined

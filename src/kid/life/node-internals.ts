@@ -1,6 +1,7 @@
-/**
- * Everything in Node.js that preforkd patches, and everything undocumented that it relies on. Most
- * of these would fail silently in a new release, so a kid probes them on one that we have not
+/** Everything in Node.js that preforkd patches, and everything undocumented that it relies on. */
+
+/*
+ * Most of these would fail silently in a new release, so a kid probes them on one that we have not
  * tested. Add a row with every new patch or private field.
  */
 
@@ -47,7 +48,12 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
 
   // node:cluster
-  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, and the rest of node:cluster', purpose: 'running kids as a cluster', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of a program that does not fork', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of a program a kid', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'settings')?.writable === true },
+  { kind: 'patch', name: 'process.disconnect() of a worker, and send() of its child process', purpose: "closing a worker's servers, and freeing the slot of a socket that was sent" },
+  { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the program does not see' },
+  { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (builtin('cluster').Worker)(), 'state') === 'none' },
+  { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
 
   // node:http
   { kind: 'patch', name: 'emit(), close() and closeIdleConnections() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
@@ -92,7 +98,7 @@ function hasChanged({ probe }: NodeInternal): boolean {
 }
 
 interface Builtins {
-  cluster: object
+  cluster: typeof import('node:cluster')
   dgram: typeof import('node:dgram')
   fs: typeof import('node:fs')
   http: typeof import('node:http')

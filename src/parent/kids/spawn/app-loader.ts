@@ -100,5 +100,8 @@ export function loaderOfFile(url: string): string {
 /** Processes that a thread starts have the flag too, but neither the descriptor nor the pid. */
 function loaderWith(startKid: string): string {
   const parts = [imports, usesEsmLoader, loadCommonJsEntry, `if (isKid) {${startKid}}`, loadEntry]
-  return `data:text/javascript,${encodeURIComponent(parts.join('\n').replace(/\n\s*/g, '\n'))}`
+  // Otherwise the whole URL would be a line of the app's stack traces.
+  const name = '//# sourceURL=preforkd/dist/app-loader'
+  const text = [...parts, name].join('\n').replace(/\n\s*/g, '\n')
+  return `data:text/javascript,${encodeURIComponent(text)}`
 }
