@@ -9,6 +9,9 @@ export const long = [
   // Traffic spikes, simulated and real.
   'test/tools/simulate/overload.test.ts',
   'test/process/newest-first.test.ts',
+  // Programs that fork, through every way in which they are replaced.
+  'test/process/units.test.ts',
+  'test/release/forking.test.ts',
   // Keeps all cores busy.
   'test/kid/kernel/loop/delays.test.ts',
   // Waits for the timeout of lingering.

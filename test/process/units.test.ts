@@ -146,7 +146,7 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   const accessLog = () => readFileSync(server.deploy.path('access.log'), 'utf8')
   await until(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
   const metrics = await bodyOf(server.deploy.path('control'), '/metrics')
-  t.match(metrics, /^preforkd_request_duration_seconds_count\S* 1$/m)
+  t.match(metrics, /^preforkd_http_request_duration_seconds_count\S* 1$/m)
   t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
 
   const spinning = get('/spin')

@@ -2,22 +2,17 @@
 
 import { Socket } from 'node:net'
 import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
-import type { OpenPipe } from '../../parent/kids/spawn/pipes.js'
 import type { WantedKid } from '../../parent/kids/spawn/wanted-kid.js'
 import { attachToServers } from '../../parent/server/preforker.js'
-import { close, openSocketPair, type Pipe } from '../../system/descriptors.js'
+import { close, openSocketPair } from '../../system/descriptors.js'
 import { certificatesFor, readCertificates } from './parent/certificates.js'
 
 attachToServers(() => ({ check: readCertificates, forKid }))
 
-function forKid(
-  { options, listeners, numbers }: WantedKid,
-  _: unknown,
-  open: OpenPipe,
-): KidPart | undefined {
+function forKid({ options, listeners }: WantedKid): KidPart | undefined {
   const certificates = certificatesFor(options)
   if (certificates === undefined) return undefined
-  const fd = given(certificates, numbers.workerOf === undefined ? undefined : open('writeFd'))
+  const fd = given(certificates)
   return {
     fds: { certificatesFd: fd },
     settings: () => ({
@@ -29,8 +24,8 @@ function forKid(
 }
 
 /** Returns a descriptor from which a text can be read, then its end. @throws SystemError if there are no descriptors */
-function given(text: string, pipe: Pipe | undefined): number {
-  const [ours, theirs] = pipe === undefined ? openSocketPair() : [pipe.writeFd, pipe.readFd]
+function given(text: string): number {
+  const [ours, theirs] = openSocketPair()
   const socket = new Socket({ fd: ours })
   // The kid has died before it has read everything. Its end says why.
   socket.on('error', () => {})

@@ -1,6 +1,7 @@
 /** A kid's stdout and stderr: splits them into lines, and passes these on at once. One for each kid. */
 
 import { performance } from 'node:perf_hooks'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { whyMark } from '../../protocol/kid-settings.js'
 import { type AppError, LastErrorFinder } from './last-error.js'
 import { OutputPipe } from './output-pipe.js'
@@ -15,6 +16,9 @@ export const maxLineBytes = 1_048_576
 /** How many lines are remembered to explain a failed start, and how much of each. */
 const maxRecentLines = 50
 const maxRecentLineLength = 8_192
+
+/** How long to read on for the last lines of a dead kid if other kids keep its pipes open. */
+const lastLinesMs = 50
 
 const newline = 0x0a
 
@@ -87,6 +91,8 @@ export class KidOutput implements KidPart, OutputSummary {
    */
   readonly #held: OutputLine[] = []
   #isReleased = false
+  /** How many kids write to it: a primary shares it with its workers. */
+  #writers = 1
 
   /** Opens the pipes. @throws SystemError if there are no descriptors for them */
   constructor(
@@ -131,6 +137,18 @@ export class KidOutput implements KidPart, OutputSummary {
     for (const { pipe } of this.#streams) pipe.abandon()
   }
 
+  /** Returns the part of another kid that writes here. The pipes stay open until all have ended. */
+  share(): KidPart {
+    let isCounted = false
+    return {
+      start: () => {
+        isCounted = true
+        this.#writers++
+      },
+      end: async () => (isCounted ? this.end() : undefined),
+    }
+  }
+
   /** Passes on the held lines, and holds none from now on: they cannot explain a failed start. */
   release(): void {
     this.#isReleased = true
@@ -142,6 +160,7 @@ export class KidOutput implements KidPart, OutputSummary {
    * keeps it open. Never rejects.
    */
   async end(): Promise<void> {
+    if (--this.#writers > 0) return sleep(lastLinesMs)
     await Promise.all(this.#streams.map(({ pipe }) => pipe.end()))
     for (const stream of this.#streams) if (stream.partial.bytes > 0) this.#endLine(stream)
   }

@@ -90,7 +90,7 @@ export class KidProcess {
       launcher?.open ?? (identityOf(options)?.changes ? openGuardedPipe : openPlainPipe)
     this.output =
       launcher?.output ?? new KidOutput((line) => on.output(line), openPipe, this.#parts)
-    if (launcher === undefined) this.#parts.push(this.output)
+    this.#parts.push(launcher === undefined ? this.output : this.output.share())
     try {
       if (traitsOf(options.serves).isCommanded) {
         this.pipes = new KidPipes(on, openPipe)

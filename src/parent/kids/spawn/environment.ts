@@ -10,7 +10,7 @@ import { pinNodeOptions } from './node-arguments.js'
 import { ownSettings } from './own-settings.js'
 import { kidsDirectory, type Release } from './release.js'
 import { namesDescriptors } from './server-command.js'
-import { servesOf, type WantedKid } from './wanted-kid.js'
+import type { WantedKid } from './wanted-kid.js'
 
 /** Variables that a configuration file has set in `process.env`, in any of its versions. */
 const configured = new Set<string>()
@@ -62,7 +62,7 @@ export function kidVariables(
   inKid: InKid,
 ): Record<string, string> {
   const { listeners, numbers } = wanted
-  const serves = servesOf(wanted)
+  const { serves } = wanted.release
   const env: Record<string, string> = {}
   env[names.kid] = String(numbers.number)
   env[names.index] = String(numbers.index)

@@ -7,7 +7,7 @@ import { pathOfDescriptor, places } from '../../../system/processes/kid-files.js
 import { wordsOf } from '../../../system/processes/launcher.js'
 import { loaderOfDescriptor, loaderOfFile } from './app-loader.js'
 import { nameDescriptors } from './server-command.js'
-import { servesOf, type WantedKid } from './wanted-kid.js'
+import type { WantedKid } from './wanted-kid.js'
 
 /**
  * The program of this kid, its arguments, and the files that it reads before it can report anything. `added` are further flags of
@@ -15,7 +15,7 @@ import { servesOf, type WantedKid } from './wanted-kid.js'
  */
 export function programOf(wanted: WantedKid, added: readonly string[], fd: number | undefined) {
   const { listeners, release } = wanted
-  const serves = servesOf(wanted)
+  const { serves } = wanted.release
   if (!isOwn(serves)) {
     const { kind, command } = serves
     const [program, args] = wordsOf(

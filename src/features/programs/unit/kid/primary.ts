@@ -23,10 +23,9 @@ const pollIntervalMs = 20
 interface WorkerState {
   /** Its NODE_APP_INSTANCE. */
   readonly instance: string
+  isOnline: boolean
   hasListened: boolean
   isDrained: boolean
-  /** It was forked while the unit drained, and has no listeners. */
-  readonly isLate: boolean
 }
 
 export class UnitPrimary extends UnitMember {
@@ -90,8 +89,9 @@ export class UnitPrimary extends UnitMember {
     this.hasForked = true
     this.kid.beforeEndSignal = (hasHandler) => this.#endWorkers(hasHandler)
     process.on('exit', () => {
-      // One that is still starting would crash with EPIPE.
-      for (const [worker, { isLate }] of this.#workers) if (isLate) worker.process.kill('SIGKILL')
+      // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
+      for (const [worker, { isOnline }] of this.#workers)
+        if (!isOnline) worker.process.kill('SIGKILL')
     })
     this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
     this.reportServed(this.#isServed)
@@ -154,8 +154,11 @@ export class UnitPrimary extends UnitMember {
       return
     }
     this.request({ type: 'spawned', kid, pid: child.pid })
-    const state = { instance, hasListened: false, isDrained: false, isLate: this.kid.parts.signal.aborted }
+    const state = { instance, isOnline: false, hasListened: false, isDrained: false }
     this.#workers.set(worker, state)
+    worker.once('online', () => {
+      state.isOnline = true
+    })
     releaseSentSockets(child)
     child.on('message', (message) => message === 'ready' && this.request({ type: 'ready', kid }))
     onInternalMessage(child, (message) => {
