@@ -53,9 +53,15 @@ withServer(
 
 withServer(
   'a program that would fork a cluster, and exits as soon as it is told to',
-  { app: app('forks.cjs'), appArgs: ['a', 'b'], env: { PORT: '8000' }, kids: 1 },
+  {
+    app: app('forks.cjs'),
+    appArgs: ['a', 'b'],
+    env: { PORT: '8000' },
+    kids: 1,
+    clusterPrimary: 'off',
+  },
   async (t, served) => {
-    t.match(await bodyOf(served), /^true 0 a,b$/, 'it is the main module of one that was forked')
+    t.match(await bodyOf(served), /^true 0 a,b$/, 'it is the main module of a worker')
     const slow = bodyOf(served, '/700')
     await served.until(() => served.counters.held > 0, 'a request to be in hand')
     await served.server.reload()

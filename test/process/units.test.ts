@@ -149,6 +149,7 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   t.match(metrics, /^preforkd_http_request_duration_seconds_count\S* 1$/m)
   t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
 
+  await server.ctl('stack', '1')
   const spinning = get('/spin')
   const findKid = async () => /^ +([23]) .*GET \/spin/m.exec(await server.ctl('kids'))?.[1]
   await until(async () => (await findKid()) !== undefined, 'a worker to spin')
@@ -158,6 +159,7 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   await spinning.outcome
   await server.run.logged(new RegExp(`^kid ${kid} died: 1 connection lost`))
   await server.run.stop(t)
+  t.same(server.run.lines(/Debugger/), [], 'the stack of the primary has opened no other inspector')
 })
 
 test('maxAge replaces the whole unit without losing a request', async (t) => {

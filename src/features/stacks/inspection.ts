@@ -106,7 +106,7 @@ export class Inspection {
         this.#address = address
         resolve(true)
         if (!this.isBusy) void this.#connect().then((client) => client && letGo(client))
-      }),
+      }, this),
     )
     return pTimeout(opened, { milliseconds: opening, fallback: () => false })
   }

@@ -23,6 +23,8 @@ export class InspectorNotices {
   readonly #expected = new Map<RegExp, number>()
   /** What is waited for, and who is to hear of it. */
   readonly #awaited = new Map<RegExp, (found: string) => void>()
+  /** Who waits for an address, by process, the latest last. */
+  readonly #opening = new Map<object, (address: string) => void>()
   #end = ''
   #lastOpening: Promise<unknown> = Promise.resolve()
   /** Where somebody else has opened the inspector; undefined if it is not open. */
@@ -38,10 +40,20 @@ export class InspectorNotices {
     return opened
   }
 
-  /** The parent opens the inspector. `found` gets its address, once. */
-  expect(found: (address: string) => void): void {
+  /** The parent opens the inspector of `process`. `found` gets its address, once. */
+  expect(found: (address: string) => void, process: object = this): void {
     this.#hide(...ready, closed)
-    this.#awaited.set(address, found)
+    this.#opening.delete(process)
+    this.#opening.set(process, found)
+    this.#awaited.set(address, this.#onAddress)
+  }
+
+  /** An idle process opens its inspector only at its next event. Then it must still be closed. */
+  readonly #onAddress = (at: string): void => {
+    const [process, found] = [...this.#opening].at(-1) ?? []
+    if (process !== undefined) this.#opening.delete(process)
+    if (this.#opening.size > 0) this.#awaited.set(address, this.#onAddress)
+    found?.(at)
   }
 
   /**
@@ -63,7 +75,7 @@ export class InspectorNotices {
     if (this.#awaited.size === 0) return
     const text = this.#end + chunk.toString('latin1')
     this.#end = text.slice(-longest)
-    for (const [notice, tell] of this.#awaited) {
+    for (const [notice, tell] of [...this.#awaited]) {
       const found = notice.exec(text)
       if (found === null) continue
       this.#awaited.delete(notice)

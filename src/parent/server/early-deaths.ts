@@ -9,6 +9,8 @@ import { describeEnd, type EndedKid } from '../news/log-lines.js'
 /** A kid that has ended, with its output. The last lines of that may still be on their way. */
 export interface DeadKid extends EndedKid {
   readonly output?: OutputSummary | undefined
+  /** A program has forked it. Its end explains a failure only if it is blamed. */
+  readonly isWorker?: boolean
 }
 
 /** Used if no kid has ended. */
@@ -27,7 +29,7 @@ export class EarlyDeaths {
 
   /** A kid has ended. Returns the ends that may be logged now; none before the first kid has been up. */
   note(died: DeadKid, wasUp: boolean): EndedKid[] {
-    if (!wasUp) this.#last = died
+    if (!wasUp && !died.isWorker) this.#last = died
     if (died.kid === this.#blamed) this.#culprit = died
     if (this.#anyUp) return [died]
     this.#kept.push(died)
@@ -66,7 +68,7 @@ export class EarlyDeaths {
    * those that the user has not seen in the log.
    */
   whyNoStart(options: Options, isOutputShown = false): KidError {
-    const died = this.#culprit ?? this.#kept[0] ?? noKid
+    const died = this.#culprit ?? this.#kept.find(({ isWorker }) => !isWorker) ?? noKid
     const slow = this.#tooSlow.size > 0 ? tooSlow(options) : undefined
     const sentence = whyNotUp(died, slow)
     const lines = (isOutputShown ? died.output?.heldLines : died.output?.recentLines) ?? []

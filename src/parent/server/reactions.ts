@@ -219,7 +219,8 @@ export function reactionsOf(
       if (end.left?.lives !== undefined)
         life.survivors.set(`process ${pid} (kid ${kid})`, end.left.lives)
       const output = life.parent?.actions.processOf(kid)?.output
-      const dead = { kid, pid, end, label, output }
+      const isWorker = life.parent?.state.kids.get(kid)?.workerOf !== undefined
+      const dead = { kid, pid, end, label, output, isWorker }
       reloads.onKidEnded(dead)
       for (const each of deaths.note(dead, wasUp)) announcer.write(endLine(each))
       announcer.emit('gone', { kid, pid, code: end.code, signal: end.signal })

@@ -91,7 +91,7 @@ export class UnitPrimary extends UnitMember {
     process.on('exit', () => {
       // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
       for (const [worker, { isOnline }] of this.#workers)
-        if (!isOnline) worker.process.kill('SIGKILL')
+        if (!isOnline) worker.kill('SIGKILL')
     })
     this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
     this.reportServed(this.#isServed)

@@ -77,6 +77,18 @@ export function spawnWorker(
   })
 }
 
+/**
+ * When the inspector of a primary opens, node:cluster opens those of all workers. The parent opens
+ * it to take a stack, and nobody would close theirs.
+ */
+function keepInspectorsClosed(): void {
+  const emitter: NodeJS.EventEmitter = process
+  for (const listener of emitter.listeners('internalMessage')) {
+    if (!String(listener).includes('NODE_DEBUG_ENABLED')) continue
+    emitter.off('internalMessage', listener as () => void)
+  }
+}
+
 /** Forks with other settings, which the program never sees. */
 function forkWith(overrides: ClusterSettings, env: object): Worker {
   const given = { execArgv: process.execArgv, ...cluster.settings }
@@ -84,6 +96,7 @@ function forkWith(overrides: ClusterSettings, env: object): Worker {
   try {
     return fork.call(cluster, env)
   } finally {
+    keepInspectorsClosed()
     // Node.js has made a copy with its defaults, and will pass that to the event `setup`.
     for (const name of Object.keys(overrides)) {
       if (name in given) Reflect.set(cluster.settings, name, Reflect.get(given, name))
