@@ -1,5 +1,6 @@
 /** What the events of an app's server mean to a kid. Some wait for a slot before the app gets them. Set up once for each server. */
 
+import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -110,8 +111,8 @@ function http2(connections: HttpConnections): Meanings {
 function tap(server: Server, meanings: Meanings): void {
   const byName = new Map(Object.entries(meanings) as [string, Meaning<unknown[]>][])
   // Tracers wrap `emit` of the prototype, some only after `listen()`. So look it up for each event.
-  const below: Server = Object.hasOwn(server, 'emit')
-    ? ({ emit: server.emit } as Server)
+  const below: Pick<EventEmitter, 'emit'> = Object.hasOwn(server, 'emit')
+    ? { emit: server.emit }
     : Object.getPrototypeOf(server)
   server.emit = ((event: string, ...args: unknown[]) => {
     const meaning = byName.get(event)
