@@ -9,6 +9,9 @@ export const long = [
   // Traffic spikes, simulated and real.
   'test/tools/simulate/overload.test.ts',
   'test/process/newest-first.test.ts',
+  // Programs that fork, through every way in which they are replaced.
+  'test/process/units.test.ts',
+  'test/release/forking.test.ts',
   // Keeps all cores busy.
   'test/kid/kernel/loop/delays.test.ts',
   // Waits for the timeout of lingering.
@@ -86,6 +89,10 @@ export const long = [
   'test/features/http/own-limits.test.ts',
   'test/process/requests.test.ts',
   'test/process/tls.test.ts',
+  // Programs under node and under preforkd, in every way to load them.
+  'test/process/as-under-node.test.ts',
+  // Port 0 and hundreds of ports, across reloads and upgrades.
+  'test/cli/any-port.test.ts',
   // The rest.
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',

@@ -1,4 +1,4 @@
-/** Finds the address of a kid's inspector in what Node.js writes on standard error, and keeps it out of the log. One for each kid. */
+/** Finds the address of a kid's inspector in what Node.js writes on standard error, and keeps it out of the log. One for each stderr. */
 
 /** What Node.js says when the inspector has opened, and again when nobody is connected any more. */
 const ready = [/Debugger listening on ws:\S*/, /For help, see: https:\/\/nodejs\.org\/\S*/]
@@ -23,14 +23,37 @@ export class InspectorNotices {
   readonly #expected = new Map<RegExp, number>()
   /** What is waited for, and who is to hear of it. */
   readonly #awaited = new Map<RegExp, (found: string) => void>()
+  /** Who waits for an address, by process, the latest last. */
+  readonly #opening = new Map<object, (address: string) => void>()
   #end = ''
+  #lastOpening: Promise<unknown> = Promise.resolve()
   /** Where somebody else has opened the inspector; undefined if it is not open. */
   othersAt: string | undefined
 
-  /** The parent opens the inspector. `found` gets its address, once. */
-  expect(found: (address: string) => void): void {
+  /**
+   * Calls `open` when no other inspector is being opened. The processes of a unit share their stderr,
+   * and a notice does not name its process.
+   */
+  takeTurn<Result>(open: () => Promise<Result>): Promise<Result> {
+    const opened = this.#lastOpening.then(open)
+    this.#lastOpening = opened.catch(() => {})
+    return opened
+  }
+
+  /** The parent opens the inspector of `process`. `found` gets its address, once. */
+  expect(found: (address: string) => void, process: object = this): void {
     this.#hide(...ready, closed)
-    this.#awaited.set(address, found)
+    this.#opening.delete(process)
+    this.#opening.set(process, found)
+    this.#awaited.set(address, this.#onAddress)
+  }
+
+  /** An idle process opens its inspector only at its next event. Then it must still be closed. */
+  readonly #onAddress = (at: string): void => {
+    const [process, found] = [...this.#opening].at(-1) ?? []
+    if (process !== undefined) this.#opening.delete(process)
+    if (this.#opening.size > 0) this.#awaited.set(address, this.#onAddress)
+    found?.(at)
   }
 
   /**
@@ -52,7 +75,7 @@ export class InspectorNotices {
     if (this.#awaited.size === 0) return
     const text = this.#end + chunk.toString('latin1')
     this.#end = text.slice(-longest)
-    for (const [notice, tell] of this.#awaited) {
+    for (const [notice, tell] of [...this.#awaited]) {
       const found = notice.exec(text)
       if (found === null) continue
       this.#awaited.delete(notice)

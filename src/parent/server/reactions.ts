@@ -63,6 +63,13 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
     log: ({ kid, detail }) => ['warn', { kid }, `kid ${kid} ${detail}, so it is asked to end`],
     act: ({ kid }, { life }) => life.deaths.onTooSlow(kid),
   },
+  unitFailed: {
+    log: ({ kid, worker }) => {
+      const who = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
+      return ['warn', { kid }, `kid ${kid} is asked to end: ${who} crashed during the start`]
+    },
+    act: ({ worker }, { life }) => life.deaths.blame(worker),
+  },
   unserved: {
     log: ({ listener }, life) => {
       const at = addressOf(life, listener)
@@ -212,7 +219,8 @@ export function reactionsOf(
       if (end.left?.lives !== undefined)
         life.survivors.set(`process ${pid} (kid ${kid})`, end.left.lives)
       const output = life.parent?.actions.processOf(kid)?.output
-      const dead = { kid, pid, end, label, output }
+      const isWorker = life.parent?.state.kids.get(kid)?.workerOf !== undefined
+      const dead = { kid, pid, end, label, output, isWorker }
       reloads.onKidEnded(dead)
       for (const each of deaths.note(dead, wasUp)) announcer.write(endLine(each))
       announcer.emit('gone', { kid, pid, code: end.code, signal: end.signal })
