@@ -45,6 +45,7 @@ export const long = [
   'test/process/time-limits.test.ts',
   // All that programs, scripts, monitors and kids of earlier releases use.
   'test/release/offer.test.ts',
+  'test/release/frozen.test.ts',
   // Servers of earlier releases, which are built for that.
   'test/release/files.test.ts',
   'test/release/upgrade.test.ts',

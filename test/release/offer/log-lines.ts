@@ -18,7 +18,10 @@ const isLogger = /\blog(ger)?(\.\w+|\[.*\])$/
 /** Lines that are written far from where they are logged: the page for those who read the log names them. */
 function documentedIn(folder: string): string[] {
   const page = readFileSync(join(folder, 'docs/troubleshooting.md'), 'utf8')
-  const lines = [...page.matchAll(/^\| `(.+?)`/gm)].map(([, line = '']) => {
+  // Other tables have the names of fields, such as `kid`, with which many other texts begin.
+  const section =
+    page.split(/^## /m).find((each) => /^(Log lines|What a log line means)\n/.test(each)) ?? ''
+  const lines = [...section.matchAll(/^\| `(.+?)`/gm)].map(([, line = '']) => {
     const words = line.replace(/:.*/, ':').replaceAll(/\d+/g, '...')
     return `log line: ${words.replace(/,? ?\.\.\.$/, '')}`
   })
@@ -36,11 +39,8 @@ function beginningsIn(folder: string, select: (node: ts.Node) => ts.Node | undef
   const found = new Set<string>()
   const visit = (node: ts.Node): void => {
     const text = select(node)
-    for (const line of text === undefined ? [] : readingsOf(text)) {
-      const words = /^[a-z]\w*( .*?)?(:|$)/i.exec(line)?.[0]
-      // A value that is missing leaves a gap. No line is logged like that.
-      if (words !== undefined && !/ [ :,]/.test(words)) found.add(`log line: ${words}`)
-    }
+    for (const words of text === undefined ? [] : firstWordsOf(text))
+      found.add(`log line: ${words}`)
     ts.forEachChild(node, visit)
   }
   const dist = join(folder, 'dist')
@@ -50,6 +50,15 @@ function beginningsIn(folder: string, select: (node: ts.Node) => ts.Node | undef
     visit(ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true))
   }
   return [...found]
+}
+
+/** Returns the words up to the first colon, for each text that an expression may become. */
+export function firstWordsOf(message: ts.Node): string[] {
+  return readingsOf(message).flatMap((line) => {
+    const words = /^[a-z]\w*( .*?)?(:|$)/i.exec(line)?.[0]
+    // A value that is missing leaves a gap. No line is logged like that.
+    return words === undefined || / [ :,]/.test(words) ? [] : [words]
+  })
 }
 
 /** The texts that an expression may become. Three dots stand for what only the running program knows. */

@@ -1,0 +1,59 @@
+/** Finds the frozen names in the built package. */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { exitCodesOf, helpOf } from '../offer/command.js'
+import { exportsOf } from '../offer/exports.js'
+import { today } from '../releases.js'
+
+const dist = join(today, 'dist')
+
+/** Lists entry paths, exports, commands, flags, exit codes, variables and shared names. */
+export async function listNamesInBuild(): Promise<string[]> {
+  const code = readBundles()
+  const find = (label: string, pattern: RegExp) =>
+    [...code.matchAll(pattern)].map(([, name]) => `${label} ${name}`)
+  return [
+    ...listBundles().map((file) => `path dist/${file}`),
+    // `listKeysInSource` has the members of types.
+    ...(await exportsOf(today)).filter((line) => !/^type \S+ \w+[. ]/.test(line)),
+    ...(await listClassNames()),
+    ...(await helpOf(today)).map((line) => line.replace(/ [<[].*/, '')),
+    ...(await exitCodesOf(today)),
+    ...find('variable', /\b(PREFORKD_[A-Z_]*[A-Z])\b/g),
+    ...find('symbol', /Symbol\.for\("(preforkd[^"]+)"\)/g),
+    ...find('message type', / = "(preforkd\.\w+)"/g),
+  ]
+}
+
+/** Returns the code of all bundles in dist as one text. */
+export function readBundles(): string {
+  return listBundles()
+    .map((file) => readFileSync(join(dist, file), 'utf8'))
+    .join('\n')
+}
+
+function listBundles(): string[] {
+  const files = readdirSync(dist, { recursive: true, encoding: 'utf8' })
+  return files.filter((file) => /\.c?js$/.test(file))
+}
+
+/**
+ * An alias keeps the export of a renamed class, but not `error.name`, and not the symbol by which
+ * `instanceof` recognizes objects from another copy of the package.
+ */
+async function listClassNames(): Promise<string[]> {
+  const { exports } = JSON.parse(readFileSync(join(today, 'package.json'), 'utf8'))
+  const lines: string[] = []
+  for (const { default: file } of Object.values<{ default?: string }>(exports)) {
+    if (file === undefined) continue
+    const module = await import(pathToFileURL(join(today, file)).href)
+    for (const { name, prototype } of Object.values<{ name: string; prototype?: object }>(module)) {
+      if (prototype instanceof Error) lines.push(`error name ${name}`)
+      const keys = Object.getOwnPropertySymbols(prototype ?? {}).map(Symbol.keyFor)
+      lines.push(...keys.flatMap((key) => (key === undefined ? [] : [`symbol ${key}`])))
+    }
+  }
+  return lines
+}

@@ -1,0 +1,220 @@
+/**
+ * Finds the keys that leave the process, with the type checker. It recognizes them by their use, so
+ * it does not depend on the names of internal files, types or variables.
+ */
+
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import ts from 'typescript'
+import { firstWordsOf } from '../offer/log-lines.js'
+import { today } from '../releases.js'
+
+const src = join(today, 'src')
+const boundariesFile = join(today, 'test/release/frozen/boundaries.ts')
+
+/** Lists public types, JSON keys, log fields, routes, metrics and what passes between releases. */
+export function listKeysInSource(): string[] {
+  const files = readdirSync(src, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts'))
+    .map((file) => join(src, file))
+  const { config } = ts.readConfigFile(join(today, 'tsconfig.json'), ts.sys.readFile)
+  const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, today)
+  const program = ts.createProgram([...files, boundariesFile], {
+    ...options,
+    configFilePath: join(today, 'tsconfig.json'),
+  })
+  const keys = new KeyCollector(program.getTypeChecker())
+  const load = (file: string) => {
+    const source = program.getSourceFile(file)
+    if (source === undefined) throw new Error(`${file} does not exist`)
+    return source
+  }
+  for (const file of entryPoints()) keys.addExports(load(file))
+  keys.addBoundaries(load(boundariesFile))
+  for (const file of files) keys.addUses(load(file))
+  return [...keys.lines]
+}
+
+/** The source files from which the `types` of package.json are compiled. */
+function entryPoints(): string[] {
+  const { exports } = JSON.parse(readFileSync(join(today, 'package.json'), 'utf8'))
+  return Object.values<{ types?: string }>(exports).flatMap(({ types }) =>
+    types === undefined ? [] : [join(src, types.replace(/^\.\/dist\/(.*)\.d\.ts$/, '$1.ts'))],
+  )
+}
+
+class KeyCollector {
+  readonly lines = new Set<string>()
+  readonly #checker: ts.TypeChecker
+  readonly #visited = new Map<string, Set<ts.Type>>()
+
+  constructor(checker: ts.TypeChecker) {
+    this.#checker = checker
+  }
+
+  addExports(source: ts.SourceFile): void {
+    const checker = this.#checker
+    const module = checker.getSymbolAtLocation(source) as ts.Symbol
+    for (const exported of checker.getExportsOfModule(module)) {
+      const isAlias = exported.flags & ts.SymbolFlags.Alias
+      const symbol = isAlias ? checker.getAliasedSymbol(exported) : exported
+      if (symbol.flags & ts.SymbolFlags.Type) {
+        this.#addType('public', exported.name, checker.getDeclaredTypeOfSymbol(symbol))
+      }
+      if (symbol.flags & ts.SymbolFlags.Value) {
+        this.#addType('public', exported.name, checker.getTypeOfSymbol(symbol))
+      }
+    }
+  }
+
+  addBoundaries(source: ts.SourceFile): void {
+    const checker = this.#checker
+    const boundaries = source.statements.find(ts.isInterfaceDeclaration) as ts.Node
+    for (const member of checker.getTypeAtLocation(boundaries).getProperties()) {
+      this.#addType(member.name, '', checker.getTypeOfSymbol(member))
+    }
+  }
+
+  addUses(node: ts.Node): void {
+    if (ts.isCallExpression(node)) this.#addCall(node)
+    if (ts.isArrayLiteralExpression(node)) this.#addTuple(node)
+    if (ts.isPropertyAssignment(node) && /^'\//.test(node.name.getText())) {
+      const route = `route ${node.name.getText().slice(1, -1)}`
+      this.lines.add(route)
+      this.#addBodies(route, node.initializer)
+    }
+    ts.forEachChild(node, (child) => this.addUses(child))
+  }
+
+  #addCall({ expression, arguments: [first, second] }: ts.CallExpression): void {
+    if (first === undefined) return
+    const callee = expression.getText()
+    if (callee === 'JSON.stringify') this.#addValue('JSON', first)
+    if (second === undefined) return
+    if (this.#isLogFunction(expression)) this.#addLogLine(first, second)
+    else if (/^'[a-z]\w*'$/.test(first.getText()) && this.#takesAnyObject(second)) {
+      this.#addValue(`streamed event ${first.getText()}`, second)
+    }
+  }
+
+  /** A log line that is built far from the logger, or a row in the table of metrics. */
+  #addTuple({ elements }: ts.ArrayLiteralExpression): void {
+    const [first, second, third] = elements
+    if (first === undefined || second === undefined || third === undefined) return
+    if (/^'(counter|gauge|histogram)'$/.test(first.getText()) && elements.length > 3) {
+      // The third element is the help text, unless this is the list of metric types.
+      const [type, name] = [first, second].map((each) => each.getText().slice(1, -1))
+      if (third.getText().includes(' ')) this.lines.add(`metric ${name}: ${type}`)
+    } else if (elements.length === 3 && this.#takesAnyObject(second))
+      this.#addLogLine(second, third)
+  }
+
+  #addLogLine(fields: ts.Expression, message: ts.Expression): void {
+    const beginnings = firstWordsOf(message)
+    for (const words of beginnings) this.lines.add(`log line: ${words}`)
+    for (const words of beginnings.length > 0 ? beginnings : ['...']) {
+      this.#addValue(`log fields of "${words}"`, fields)
+    }
+  }
+
+  /** A route hands its response body to something that takes any object. */
+  #addBodies(route: string, node: ts.Node): void {
+    if (ts.isExpression(node) && this.#takesAnyObject(node))
+      this.#addValue(route, node, 'admin JSON')
+    else ts.forEachChild(node, (child) => this.#addBodies(route, child))
+  }
+
+  #isLogFunction(callee: ts.Expression): boolean {
+    if (!ts.isPropertyAccessExpression(callee) && !ts.isElementAccessExpression(callee))
+      return false
+    return this.#checker.getTypeAtLocation(callee).getNonNullableType().symbol?.name === 'LogFn'
+  }
+
+  #takesAnyObject(node: ts.Expression): boolean {
+    const expected = this.#checker.getContextualType(node)
+    return (
+      expected !== undefined &&
+      variantsOf(expected).some(({ flags }) => flags & ts.TypeFlags.NonPrimitive)
+    )
+  }
+
+  #addValue(group: string, value: ts.Expression, nestedGroup = group): void {
+    const type = this.#checker.getTypeAtLocation(value)
+    if (!variantsOf(type).some((variant) => variant.isStringLiteral()))
+      this.#addType(group, '', type, nestedGroup)
+  }
+
+  /**
+   * Adds a line for each object type that `type` contains, and for each union of string literals. A
+   * line is labelled by the key that leads to it, because the names of internal types may change.
+   */
+  #addType(group: string, key: string, type: ts.Type, nestedGroup = group): void {
+    const checker = this.#checker
+    const label = `${group} ${key}`.trim()
+    const visited = this.#visited.get(label) ?? new Set()
+    if (visited.has(type)) return
+    this.#visited.set(label, visited.add(type))
+    const addWords = (words: string[]) => {
+      if (words.length > 0) this.lines.add(`${label} { ${words.sort().join(', ')} }`)
+    }
+    const variants = variantsOf(type)
+    const strings = variants.flatMap((each) => (each.isStringLiteral() ? [`'${each.value}'`] : []))
+    // Signal names belong to Node.js.
+    addWords(strings.filter((word) => !word.startsWith("'SIG")))
+    for (const variant of variants) {
+      if (!isObject(variant)) continue
+      for (const inner of this.#containedTypes(variant))
+        this.#addType(group, key, inner, nestedGroup)
+      if (checker.isArrayLikeType(variant)) continue
+      const members = variant.getProperties().filter(isVisible)
+      addWords(members.map(({ name }) => name))
+      for (const member of members) {
+        this.#addType(nestedGroup, member.name, checker.getTypeOfSymbol(member))
+      }
+    }
+  }
+
+  /** The elements of arrays, promises and records, and the parameters and results of functions. */
+  #containedTypes(type: ts.Type): ts.Type[] {
+    const checker = this.#checker
+    const isForeign = type.symbol?.declarations?.some(isInPackage) ?? checker.isTupleType(type)
+    const isReference = (type as ts.ObjectType).objectFlags & ts.ObjectFlags.Reference
+    if (isForeign && isReference) return [...checker.getTypeArguments(type as ts.TypeReference)]
+    const signatures = [...type.getCallSignatures(), ...type.getConstructSignatures()]
+    return [
+      ...checker.getIndexInfosOfType(type).map((index) => index.type),
+      ...signatures
+        .filter(
+          ({ declaration }) => declaration && !isInPackage(declaration) && !isHidden(declaration),
+        )
+        .flatMap((signature) => [
+          ...signature.parameters.map((parameter) => checker.getTypeOfSymbol(parameter)),
+          signature.getReturnType(),
+        ]),
+    ]
+  }
+}
+
+/** False for a branded number, whose brand exists only in the type. */
+function isObject(type: ts.Type): boolean {
+  return type.isIntersection() ? type.types.every(isObject) : (type.flags & ts.TypeFlags.Object) > 0
+}
+
+function variantsOf(type: ts.Type): readonly ts.Type[] {
+  return type.isUnion() ? type.types : [type]
+}
+
+/** Whether a member is declared by preforkd, and is neither private, internal nor a symbol. */
+function isVisible({ name, declarations = [], flags }: ts.Symbol): boolean {
+  if (/^(#|__)/.test(name) || flags & ts.SymbolFlags.Prototype) return false
+  return !declarations.some((each) => isInPackage(each) || isHidden(each))
+}
+
+function isInPackage(node: ts.Node): boolean {
+  return node.getSourceFile().fileName.includes('/node_modules/')
+}
+
+function isHidden(declaration: ts.Declaration): boolean {
+  if (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Private) return true
+  return ts.getJSDocTags(declaration).some(({ tagName }) => tagName.text === 'internal')
+}
