@@ -85,7 +85,7 @@ else {
       const has = reader(t, page)
       await has('phase', 'Serving')
       await has('about', 'server seen')
-      for (const summary of ['Options in force', 'Starts and ends of kids']) {
+      for (const summary of ['Effective options', 'Kid starts and exits']) {
         await page.locator('summary', { hasText: summary }).click()
       }
       await has('options', 'statusFull')
@@ -100,7 +100,7 @@ else {
       await has('troubles', 'no slot is free')
       await has('events', 'Overload began')
       for (const client of holders) client.socket.destroy()
-      await has('events', 'Overload is over')
+      await has('events', 'Overload ended')
       await has('phase', 'Serving')
 
       t.comment('a kid dies, and another comes')
@@ -108,14 +108,14 @@ else {
       const holder = served.server.status().kids.find(({ held }) => held === 1)
       await signal(holder?.pid as number, 'SIGKILL')
       await has('events', `Kid ${holder?.number} died with 1 connection: ${markup}`)
-      await has('events', `Kid ${holder?.number} ended by SIGKILL`)
+      await has('events', `Kid ${holder?.number} exited on SIGKILL`)
       await has('troubles', '1 lost connection, at ')
-      await has('comings', 'came up. The last was kid 3')
+      await has('lifecycle', 'came up. The last was kid 3')
       await has('kids', '3idle')
 
       t.comment('a reload')
       await served.server.reload()
-      await has('events', 'Generation 2 serves')
+      await has('events', 'Generation 2 is serving')
       await has('about', 'generation 2')
       t.equal(loads, 0, 'it was not loaded again')
     })
@@ -131,7 +131,7 @@ else {
       const has = reader(t, page)
       await has('phase', 'Overloaded')
       await has('troubles', '21 kids are blocked')
-      await has('troubles', '8.3 % of the responses are errors')
+      await has('troubles', '8.3 % of responses are server errors')
       await has('troubles', 'The last reload failed')
       await has('failed', 'POST /orders/*/pay')
       await has('first', 'Response time, p992.3s')
@@ -161,13 +161,13 @@ else {
       t.comment('another server answers there: one that counts no requests')
       served.show({ scene: 'empty', kids: 4 })
       await has('phase', 'Serving')
-      await has('first', 'Connections0a second')
-      await has('first', 'Lost in 10 min0none since the start')
+      await has('first', 'Connections0per second')
+      await has('first', 'Lost in 10 min0none since startup')
       t.notMatch(await charts.getAttribute('aria-valuetext'), '-', 'it has counted from nothing')
       t.equal(await page.locator('#kids > *').count(), 4)
 
       await served.close()
-      await has('phase', 'No answer')
+      await has('phase', 'No response')
     })
   })
 }
