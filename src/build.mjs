@@ -64,7 +64,7 @@ const withPino = {
       return { contents, loader: 'ts' }
     })
     onEnd(() => {
-      if (!isFound) throw new Error('what loads pino in a kid is not where it was')
+      if (!isFound) throw new Error('cannot find the code that loads pino in a kid')
     })
   },
 }

@@ -49,9 +49,8 @@ export class KidStopError extends PreforkdError {
 
 /** What the user can do if the system lacks something, by errno. */
 const remedies: Readonly<Record<string, string>> = {
-  EMFILE:
-    'too many files are open; raise the limit of this process: ulimit -n, or LimitNOFILE= of systemd',
-  ENFILE: 'too many files are open on this machine: fs.file-max',
+  EMFILE: 'too many open files; raise the limit with ulimit -n, or LimitNOFILE= in systemd',
+  ENFILE: 'too many open files on this machine; raise fs.file-max',
   ENOSPC: 'the disk is full',
 }
 

@@ -43,6 +43,6 @@ function packageAbove(address?: string) {
     break
   }
   throw new UsageError(
-    'preforkd does not run as part of a bundle: declare it external, as in `esbuild --external:preforkd`',
+    'preforkd cannot be bundled: mark it as external, as in `esbuild --external:preforkd`',
   )
 }

@@ -77,7 +77,7 @@ const impure = new Set([
 
 /** What Node.js calls a thread or a process, where it must be called by that name. */
 const namesOfNode = /(new|extends) Worker\b|\{ Worker \}|\^WORKER\$|\.worker\.id\b/g
-const wrongWords = /\b(master|slave|utils|helpers|(?<!'|--)workers?(?![ _]thread))s?\b/i
+const wrongWords = /\b(master|slave|utils|helpers|(?<!'|--)workers?(?![ _]thread| process))s?\b/i
 
 /** The message of any error, which may have several lines, within a sentence or instead of one. */
 const wholeMessage = /\$\{[^{}]*\.message\}|\bas Error\)\.message\b/

@@ -53,7 +53,7 @@ function temporaryDirectory(): string {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     throw new UsageError(
-      `--check can make no socket in ${tmpdir()} (${code}): set TMPDIR to a directory where you may write`,
+      `--check cannot create a socket in ${tmpdir()} (${code}): set TMPDIR to a writable directory`,
     )
   }
 }

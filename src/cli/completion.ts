@@ -39,8 +39,6 @@ complete -o default -F _preforkd preforkd
         '',
       ].join('\n')
     default:
-      throw new UsageError(
-        `completion must be for ${shells.join(', ')}, not ${JSON.stringify(shell)}`,
-      )
+      throw new UsageError(`completion supports ${shells.join(', ')}, not ${JSON.stringify(shell)}`)
   }
 }

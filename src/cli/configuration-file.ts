@@ -35,9 +35,7 @@ export function findConfigurationFile(directory: string): string | undefined {
   const found = usual.length > 0 ? usual : those(furtherNames)
   const [one, other] = found
   if (one !== undefined && other !== undefined) {
-    throw new UsageError(
-      `${one} and ${other} are both in ${directory}: say with --config which one counts`,
-    )
+    throw new UsageError(`both ${one} and ${other} exist in ${directory}: choose one with --config`)
   }
   return one === undefined ? undefined : resolve(directory, one)
 }
@@ -48,7 +46,7 @@ export class SeveralServers extends UsageError {
   readonly servers: readonly string[]
 
   constructor(file: string, servers: readonly string[]) {
-    super(`${file} has several servers: say with --only which one, ${servers.join(' or ')}`)
+    super(`${file} defines several servers: choose one with --only, ${servers.join(' or ')}`)
     this.file = file
     this.servers = servers
   }
@@ -58,7 +56,7 @@ export class SeveralServers extends UsageError {
 export async function namesIn(file: string): Promise<readonly string[]> {
   const exported = await load(file)
   if (Array.isArray(exported)) return namesOf(exported, file)
-  throw new UsageError(`configuration file ${file} has no list of servers any more`)
+  throw new UsageError(`configuration file ${file} no longer exports a list of servers`)
 }
 
 function namesOf(servers: readonly unknown[], file: string): string[] {
@@ -66,7 +64,7 @@ function namesOf(servers: readonly unknown[], file: string): string[] {
     const name = (server as { name?: unknown } | null)?.name
     if (typeof name !== 'string') {
       throw new UsageError(
-        `configuration file ${file} must have a name for each server, and number ${i + 1} has none`,
+        `configuration file ${file} must give each server a name, but server ${i + 1} has none`,
       )
     }
     checkOption('name', name, `name in ${file}`)
@@ -77,7 +75,7 @@ function namesOf(servers: readonly unknown[], file: string): string[] {
   throw new UsageError(
     twice === undefined
       ? `configuration file ${file} has an empty list of servers`
-      : `configuration file ${file} has two servers with the name ${show(twice)}`,
+      : `configuration file ${file} has two servers named ${show(twice)}`,
   )
 }
 
@@ -143,10 +141,10 @@ async function load(file: string): Promise<object> {
     if (error instanceof UsageError) throw error
     if ((error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION') {
       throw new UsageError(
-        `configuration file ${file} is no JavaScript, and this Node.js (${process.version}) runs nothing else: that takes 22.18 or later`,
+        `configuration file ${file} is not JavaScript, which is all that Node.js ${process.version} can run: use 22.18 or later`,
       )
     }
-    throw new UsageError(`configuration file ${file} does not load: ${firstLine(error)}`, {
+    throw new UsageError(`configuration file ${file} failed to load: ${firstLine(error)}`, {
       cause: await placeOf(error, file),
     })
   }
@@ -175,7 +173,7 @@ async function readJson(file: string): Promise<unknown> {
     /(?!^)[A-Z]/g,
     (letter) => ` ${letter.toLowerCase()}`,
   )
-  throw new SyntaxError(`${what} in line ${line}`)
+  throw new SyntaxError(`${what} on line ${line}`)
 }
 
 /** Windows and PowerShell save files with a byte order mark, and often in UTF-16. */
@@ -221,7 +219,7 @@ function inTime<T>(file: string, promise: Promise<T>): Promise<T> {
   return pTimeout(promise, {
     milliseconds: loadTimeout,
     message: new UsageError(
-      `configuration file ${file} does not load: it takes longer than ${loadTimeout / 1_000} s`,
+      `configuration file ${file} failed to load: timed out after ${loadTimeout / 1_000} s`,
     ),
   })
 }

@@ -59,7 +59,7 @@ export async function readConfiguration(
   const variables = readTexts(textsIn(env), (name) => variableName(name) as string, cwd)
   const file = fileOf(config, env, cwd)
   if (file === undefined && before !== undefined) {
-    throw new UsageError(`configuration file ${before} has gone since the start`)
+    throw new UsageError(`configuration file ${before} was removed after the server started`)
   }
   const filed = file === undefined ? [] : await loadConfigurationFile(file, only)
   const platform = new Map(env.WEB_CONCURRENCY ? [['kids', env.WEB_CONCURRENCY]] : [])
@@ -165,9 +165,9 @@ function readTogether(
 ): Configuration {
   const { file } = where
   if (servingNames.every((name) => given[name] === undefined)) {
-    const place = file === undefined ? '' : `; ${file} names none`
+    const place = file === undefined ? '' : `; ${file} does not specify one`
     throw new UsageError(
-      `what is to be served? Type \`preforkd server.js\` for a program that listens, or \`preforkd --handler FILE\` for a module${place}`,
+      `nothing to serve: run \`preforkd server.js\` for an app that calls listen(), or \`preforkd --handler FILE\` for a handler module${place}`,
     )
   }
   try {

@@ -36,12 +36,12 @@ export type Texts = ReadonlyMap<string, string | string[]>
 // biome-ignore format: one a line
 export const commandFlags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--config <FILE>', 'Configuration file (default: preforkd.config.mjs, .js or .json in the working directory).'],
-  ['--no-config', 'Read no configuration file.'],
-  ['--only <NAME>', 'Only the server with this name, if the configuration file has several.'],
-  ['--env-file <FILE>', 'File with variables that are not in the environment, as for Node.js; a reload reads it again.'],
-  ['--env-file-if-exists <FILE>', 'The same, but the file may be missing.'],
-  ['--check', 'Check configuration and handler, in a kid that does not listen where the server would, and stop.'],
-  ['--print-config', 'Print the values in force and where each comes from, and stop.'],
+  ['--no-config', 'Do not read a configuration file.'],
+  ['--only <NAME>', 'Run only the server with this name, if the configuration file defines several.'],
+  ['--env-file <FILE>', 'Load environment variables from a file, as Node.js does; a reload reads it again.'],
+  ['--env-file-if-exists <FILE>', 'Like --env-file, but ignore a missing file.'],
+  ['--check', 'Check the configuration and the app in one kid, without opening the real listeners, and exit.'],
+  ['--print-config', 'Print the effective options and the source of each, and exit.'],
 ]
 
 /** Parses `argv`, without the program's own name. Throws UsageError for an unknown flag. */
@@ -78,7 +78,9 @@ export function parseFlags(argv: readonly string[]): Flags {
     const sentence = oneSentence(error)
     // A flag in front of the program may be for Node.js, and only other releases of it may have that.
     const isForeign = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(sentence)
-    const versus = isForeign ? `: Node.js ${process.versions.node} does not know it either` : ''
+    const versus = isForeign
+      ? `: it is not an option of Node.js ${process.versions.node} either`
+      : ''
     throw new UsageError(`${sentence}${versus}`)
   }
   if (subcommand !== undefined) return subcommand
@@ -91,7 +93,7 @@ function appOf([app, ...args]: readonly string[], texts: Texts): [string, string
   const serving = servingNames.find((name) => texts.has(name))
   if (serving !== undefined) {
     throw new UsageError(
-      `unexpected argument ${JSON.stringify(app)} beside ${flagName(serving)}: it would be a program that listens by itself`,
+      `unexpected argument ${JSON.stringify(app)}: an app cannot be combined with ${flagName(serving)}`,
     )
   }
   const given: [string, string | string[]][] = [['app', app]]
@@ -109,7 +111,7 @@ function flagsOf(program: Command, envFiles: readonly EnvFile[]): Flags {
     ...texts
   } = program.opts<Record<string, string | string[] | boolean | undefined>>()
   if (check === true && printConfig === true) {
-    throw new UsageError('--check and --print-config contradict each other: each says what to do')
+    throw new UsageError('--check and --print-config cannot be combined')
   }
   if (config === '') throw new UsageError('--config must be the path of a file, not ""')
   const given = new Map(Object.entries(texts as Record<string, string | string[]>))
@@ -125,13 +127,13 @@ function flagsOf(program: Command, envFiles: readonly EnvFile[]): Flags {
 /** Makes the command itself. Subcommands such as `preforkd conform` are added to it. */
 function createProgram(): Command {
   const program = new Command('preforkd')
-    .description('A preforking TCP server: the parent commands, kids accept.')
+    .description('A preforking server and process manager for Node.js. A kid is a worker process.')
     .usage('[options] --handler FILE | [options] SERVER.js [arguments]')
     .version(version(), '--version', 'Print the version.')
     .helpOption('-h, --help', 'Print this help.')
     .argument(
       '[program]',
-      'Program of Node.js that listens by itself, with its arguments; the same as --app.',
+      'Node.js app that calls listen(), followed by its arguments; the same as --app.',
     )
     .allowExcessArguments()
     .exitOverride()
@@ -147,10 +149,10 @@ function createProgram(): Command {
   return program.addHelpText(
     'after',
     `
-TIME has a unit: 500ms, 5s, 2m, 1h; SIZE too: 300MB, 1GiB. In the reply \\r, \\n, \\t and \\\\
-are understood. Each option but kid and protocol is read from the environment too, --start-kids
-from PREFORKD_START_KIDS (lists separated by commas), and kids from WEB_CONCURRENCY.
-A flag counts before the environment, and the environment before the configuration file.`,
+TIME needs a unit (500ms, 5s, 2m, 1h), and so does SIZE (300MB, 1GiB). The overload reply may contain
+the escapes \\r, \\n, \\t and \\\\. Every option except kid and protocol can also be set by an
+environment variable: PREFORKD_START_KIDS sets --start-kids, and WEB_CONCURRENCY sets --kids. Separate
+list items with commas. Flags override the environment, which overrides the configuration file.`,
   )
 }
 
@@ -175,10 +177,10 @@ function createOption(name: OptionName): Option {
 
 function oneSentence(error: CommanderError): string {
   const missing = /'(--\S+) [^']*' argument missing/.exec(error.message)
-  if (missing !== null) return `${missing[1]} must have a value`
+  if (missing !== null) return `${missing[1]} requires a value`
   const port = /^error: unknown option '(--port|-p|--bind|-b)(=[^']*)?'/.exec(error.message)?.[1]
   if (port !== undefined) {
-    return `there is no ${port}: give --listen 3000 for clients of this machine, or --listen :3000 for all`
+    return `unknown option ${port}: use --listen 3000 for localhost only, or --listen :3000 for all interfaces`
   }
   return error.message
     .replace(/^error: /, '')

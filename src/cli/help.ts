@@ -3,24 +3,24 @@
 import { aligned } from '../columns.js'
 
 const text = [
-  ['--handler FILE', 'A module that serves; an HTTP app with --protocol http.'],
-  ['--listen ADDRESS', '8000 (only this machine), :8000 (all), unix:/PATH.'],
-  ['--kids N', 'How many processes serve (default: as many as needed).'],
-  ['--slots N', 'How many connections a kid serves at once.'],
-  ['--log-file FILE', 'Where the log goes, instead of standard error.'],
-  ['--access-log FILE|-', 'A line for each request.'],
-  ['--watch', 'While developing: reload when files change.'],
-  ['--check', 'Check configuration and handler, and stop.'],
-  ['--help all', 'All options, and where else they can be given.'],
+  ['--handler FILE', 'Serve a handler module; add --protocol http for HTTP.'],
+  ['--listen ADDRESS', '8000 (localhost), :8000 (all interfaces), unix:/PATH.'],
+  ['--kids N', 'Number of kids (default: scales with the load).'],
+  ['--slots N', 'Concurrent connections per kid.'],
+  ['--log-file FILE', 'Write the log to a file instead of standard error.'],
+  ['--access-log FILE|-', 'Log one line per request.'],
+  ['--watch', 'For development: reload when files change.'],
+  ['--check', 'Check the configuration and the app, then exit.'],
+  ['--help all', 'List all options and environment variables.'],
 ] as const
 
 const commands = [
-  ['status, list, top', 'What runs, and how it goes.'],
-  ['reload, rollback, stop', 'Deploy, go back or stop, and lose no request.'],
-  ['ctl', 'All that a running server can be asked for.'],
-  ['simulate', 'Tell how many kids and slots a load needs.'],
-  ['migrate', 'Translate the configuration of another server.'],
-  ['help COMMAND', 'More on one of them.'],
+  ['status, list, top', 'Inspect running servers.'],
+  ['reload, rollback, stop', 'Deploy, roll back or stop, with zero downtime.'],
+  ['ctl', 'All commands for a running server.'],
+  ['simulate', 'Estimate how many kids and slots a load needs.'],
+  ['migrate', 'Convert a pm2 configuration.'],
+  ['help COMMAND', 'Show the help for a command.'],
 ] as const
 
 /** At most 24 lines. */
@@ -28,8 +28,10 @@ export function shortHelp(): string {
   const list = (rows: readonly (readonly [string, string])[]) =>
     aligned(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
   return [
-    'preforkd [options] SERVER.js [arguments]   serves a program that listens',
-    'preforkd [options] --handler FILE          serves a module',
+    'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',
+    'preforkd [options] --handler FILE          run a handler module',
+    '',
+    'A kid is a worker process. The parent process owns the listening sockets.',
     '',
     ...list(text),
     '',

@@ -35,7 +35,7 @@ export function command(): void {
       // The reader of a pipe may have seen enough, as `head` has.
       const lost = errored !== null && (errored as NodeJS.ErrnoException).code !== 'EPIPE'
       if (lost)
-        process.stderr.write(`preforkd: standard output was not written: ${reasonOf(errored)}\n`)
+        process.stderr.write(`preforkd: cannot write to standard output: ${reasonOf(errored)}\n`)
       process.exit(lost ? exitCodes.failed : code)
     },
     async (thrown: unknown) => {

@@ -14,7 +14,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
   // Keep the directory and environment of the start, so that a reload reads the same files even if they change.
   const cwd = workingDirectory()
   if (cwd === undefined) {
-    throw new UsageError('the working directory has gone; change to one that exists')
+    throw new UsageError('the working directory no longer exists; change to one that does')
   }
   const env = { ...process.env }
   const words = putRight(argv, cwd)

@@ -45,16 +45,16 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Start): Promis
     return exitCodes.stopped
   }
   if (!hasClients(configuration.options)) {
-    process.stdout.write('configuration is fine\n')
-    process.stderr.write('the program was not run: it would do its job\n')
+    process.stdout.write('configuration is valid\n')
+    process.stderr.write('the app was not started, because it would begin processing jobs\n')
     return exitCodes.stopped
   }
   const { check } = await import('./check.js')
   const memory = await check(configuration.given, configuration.options)
   // Scripts compare this line. What else is good to know is for people.
-  process.stdout.write('configuration and handler are fine\n')
+  process.stdout.write('configuration and handler are valid\n')
   if (configuration.options.listen.length === 0) {
-    process.stderr.write('the program has run once in a kid, and was told to end as in a stop\n')
+    process.stderr.write('the app was started once in a kid, and then shut down gracefully\n')
   }
   process.stderr.write(memory)
   const { stopDelay, stopTimeout } = configuration.options

@@ -21,7 +21,7 @@ export async function serve(
     last = await read(last?.file)
     if (areVariablesStale()) {
       service.server.log.warn(
-        `the environment variables that ${last.file} sets keep their old values: the file fails in a second process`,
+        `the environment variables that ${last.file} sets keep their old values: the file failed to load in a second process`,
       )
     }
     return last.options

@@ -16,7 +16,7 @@ export async function runSeveral(
   const [flag] = flags.texts.keys()
   if (flag !== undefined) {
     throw new UsageError(
-      `${flagName(flag)} is for one server, and ${file} has several: say with --only which one, ${servers.join(' or ')}`,
+      `${flagName(flag)} applies to one server, but ${file} defines several: choose one with --only, ${servers.join(' or ')}`,
     )
   }
   if (flags.action === 'serve') {

@@ -50,7 +50,7 @@ export function putRight(argv: readonly string[], cwd: string, ask = askNode): s
   if (first === 'help') {
     const [about = ''] = rest
     const of = subcommands.find(({ words }) => words?.includes(about))
-    if (of !== undefined) return [of.names[0] as string, '--help']
+    if (of !== undefined) return [of.names[0] as string, about, '--help']
     if (about === 'completion') return [about]
     return commands.includes(about) ? [about, '--help'] : ['--help', ...rest]
   }
@@ -61,7 +61,7 @@ export function putRight(argv: readonly string[], cwd: string, ask = askNode): s
   if (unlessProgram.includes(first)) return ['ctl', ...argv]
   if (first === 'logs') {
     throw new UsageError(
-      'there is no command "logs": the log is where logFile says, and preforkd ctl events shows what happens',
+      'there is no command "logs": read the file set by logFile, or follow events with preforkd ctl events',
     )
   }
   const isPath = /[./\\]/.test(first)
@@ -69,7 +69,7 @@ export function putRight(argv: readonly string[], cwd: string, ask = askNode): s
     ? undefined
     : nearest(first, [...commands, ...Object.keys(elsewhere), ...unlessProgram])
   if (near !== undefined) {
-    throw new UsageError(`there is no file and no command ${first}, did you mean ${near}?`)
+    throw new UsageError(`no such file or command: ${first}, did you mean ${near}?`)
   }
   return [...argv]
 }
@@ -109,7 +109,9 @@ const alone: ReadonlySet<string> = new Set([
 function refuseCountAsKid(word: string, next = ''): void {
   const [, count] = /^--kid(?:=| )(\d+)$/.exec(word === '--kid' ? `--kid ${next}` : word) ?? []
   if (count === undefined) return
-  throw new UsageError(`--kid is for a command that is a kid itself, did you mean --kids ${count}?`)
+  throw new UsageError(
+    `--kid takes a command that implements the kid protocol, did you mean --kids ${count}?`,
+  )
 }
 
 /** The flag as preforkd calls it. The inspector of Node.js has no value but behind `=`. */
@@ -141,7 +143,7 @@ function withValues(argv: readonly string[], cwd: string, ask: typeof askNode): 
     } else if (value === 'switch' && !/^(on|off)$/i.test(next ?? '')) words.push(`${word}=on`)
     else if (value === 'optional' && (next === undefined || next.startsWith('-'))) words.push(word)
     else if (next === undefined || values.has(next)) {
-      throw new UsageError(`${given} must have a value`)
+      throw new UsageError(`${given} requires a value`)
     } else if (value === 'optional' && isProgram(next, cwd)) words.push(`${word}=on`)
     else {
       // Only pm2 has this word, for one process on each core.
@@ -157,7 +159,7 @@ function forNode(word: string, next: string | undefined, ask: typeof askNode): s
   const kind = ask(word)
   if (kind === undefined) return [word]
   if (kind === 'complete') return [`--node-args=${word}`]
-  if (kind === 'joined') throw new UsageError(`${word} must have a value behind =: ${word}=VALUE`)
-  if (next === undefined || next.startsWith('-')) throw new UsageError(`${word} must have a value`)
+  if (kind === 'joined') throw new UsageError(`${word} requires a value after =: ${word}=VALUE`)
+  if (next === undefined || next.startsWith('-')) throw new UsageError(`${word} requires a value`)
   return [`--node-args=${word}`, `--node-args=${next}`]
 }

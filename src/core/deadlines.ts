@@ -94,12 +94,12 @@ export function hurry({ state, now }: Step): void {
 function whyOverdue(state: State, kid: Kid, now: number): string {
   const { ending } = state
   const { overdue, since } = kid
-  if (overdue === 'closed its pipe') return 'nobody can talk with it, and it lives on'
+  if (overdue === 'closed its pipe') return 'it is still running, but the parent cannot reach it'
   if (overdue === 'ready timeout') {
     const { readyTimeout } = settingsOfKid(state, kid)
     const limit = Number.isFinite(readyTimeout) ? readyTimeout : Math.round(now - since)
-    return `was not up within ${limit} ms`
+    return `did not start within ${limit} ms`
   }
   // In a stop a kid may be told to leave only at the end, when it has served what waited.
-  return `was to leave and had not after ${Math.round(now - Math.min(since, ending.since))} ms`
+  return `did not exit within ${((now - Math.min(since, ending.since)) / 1_000).toFixed(1)} s`
 }

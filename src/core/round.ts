@@ -114,7 +114,7 @@ const reactions: {
   },
   kill(step, { kid: number }) {
     const kid = step.state.kids.get(number)
-    if (kid !== undefined) killKid(step, kid, 'asked', 'somebody who runs the server wanted it')
+    if (kid !== undefined) killKid(step, kid, 'asked', 'requested by an operator')
   },
   turnAway({ state, effects }, { listener, count }) {
     if (listenerOf(state, listener).open) effects.push({ type: 'turnAway', listener, count })
@@ -309,7 +309,7 @@ function countEmptyAnswers(step: Step, listener: ListenerState, depth: number): 
     if (times < 3) continue
     // Kids with late or standing orders may have taken these connections, and have not said so yet.
     if (times < 3 + unansweredOf(step.state, number) - promised) continue
-    const detail = `answered 0 ${times} times while connections waited that others accepted`
+    const detail = `accepted nothing ${times} times in a row while other kids accepted connections`
     killKid(step, kid, 'accepts nothing', detail)
   }
   findings.emptied.length = 0

@@ -25,7 +25,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   if (kid.stage === 'killed') return undefined
   const isFirst = kid.slots === 0
   if (status.type === 'idle') {
-    if (!isFirst || kid.readySlots > 0) return 'said idle twice'
+    if (!isFirst || kid.readySlots > 0) return 'sent idle twice'
     kid.isApart = false
     kid.takesStanding = status.next === true
     kid.tellsClients = status.clients === true
@@ -36,18 +36,18 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   }
   if (status.type === 'primary') return standApart(step, kid)
   const mayEnd = kid.readySlots > 0 && (status.type === 'leaving' || status.type === 'shutdown')
-  if (isFirst && !mayEnd) return `said ${status.type} before idle`
+  if (isFirst && !mayEnd) return `sent ${status.type} before idle`
   switch (status.type) {
     case 'accepted':
     case 'failed': {
       const order = kid.order
-      if (order === undefined) return `answered order ${status.seq}, but none is out`
+      if (order === undefined) return `answered order ${status.seq}, but no order is open`
       if (order.seq !== status.seq) return `answered order ${status.seq} instead of ${order.seq}`
       if (status.count > order.count) {
-        return `said it accepted ${status.count} of the ${order.count} it was ordered`
+        return `reported ${status.count} accepted, but the order was for ${order.count}`
       }
       if (!order.isForQueue && !canHold(kid, status.count)) {
-        return `said it accepted ${status.count} with ${kid.held} of ${kid.slots} slots taken`
+        return `reported ${status.count} accepted with ${kid.held} of ${kid.slots} slots in use`
       }
       takeAnswer(step, kid, order, status.count, status.type === 'failed' ? status.code : undefined)
       if (status.count > 0 && kid.taken >= kid.successorAt) {
@@ -82,7 +82,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return resumeConnections(step, kid, status)
     case 'waiting':
       if (status.count > kid.parked) {
-        return `said that ${status.count} requests wait, of ${kid.parked} connections parked`
+        return `reported ${status.count} waiting requests, but has only ${kid.parked} parked connections`
       }
       kid.waiting = status.count
       return undefined
@@ -93,7 +93,8 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return onOverloadStatus(step, kid, status)
     case 'label': {
       const hold = kid.holds.find(({ seq }) => seq === status.seq)
-      if (hold === undefined) return `labelled order ${status.seq}, of which it holds nothing`
+      if (hold === undefined)
+        return `sent a label for order ${status.seq}, but holds no connection from it`
       hold.label = status.text
       return undefined
     }
@@ -106,7 +107,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     }
     case 'ended':
       if (status.count > kid.detached) {
-        return `said ${status.count} ended, of ${kid.detached} that it had detached`
+        return `reported ${status.count} ended, but has only ${kid.detached} detached`
       }
       kid.detached -= status.count
       kid.served += status.count
@@ -115,20 +116,21 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return undefined
     case 'detached':
     case 'client':
-      if (kid.reporting === undefined) return `said ${status.type} without having been asked`
-      if (kid.reporting.named === MAX_REPORTED) return `named more than ${MAX_REPORTED} in a report`
+      if (kid.reporting === undefined) return `sent ${status.type} without a report request`
+      if (kid.reporting.named === MAX_REPORTED)
+        return `listed more than ${MAX_REPORTED} entries in a report`
       kid.reporting.named++
       effects.push({ ...status, kid: kid.number })
       return undefined
     case 'reported':
-      if (kid.reporting === undefined) return 'said reported without having been asked'
+      if (kid.reporting === undefined) return 'sent reported without a report request'
       kid.reporting = undefined
       effects.push({ type: 'reported', kid: kid.number, count: status.count })
       return undefined
     case 'pong':
-      return kid.takesPings && kid.ping !== undefined ? undefined : 'said pong without a ping'
+      return kid.takesPings && kid.ping !== undefined ? undefined : 'sent pong without a ping'
     case 'leaving':
-      if (kid.saidLeaving) return 'said leaving twice'
+      if (kid.saidLeaving) return 'sent leaving twice'
       kid.saidLeaving = true
       // Programs send themselves SIGTERM, or close their server, when they catch a fatal error.
       if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING) kid.isDismissed = true

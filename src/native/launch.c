@@ -91,7 +91,7 @@ static long long parse(const char *text, int base, long long most, const char *w
   errno = 0;
   long long value = strtoll(text, &end, base);
   if (errno != 0 || end == text || *end != '\0' || value < 0 || value > most) {
-    say("cannot be launched: \"%s\" is no number of %s", text, what);
+    say("cannot be launched: \"%s\" is not a valid %s", text, what);
     exit(CANNOT_LAUNCH);
   }
   return value;
@@ -138,10 +138,10 @@ static gid_t *parse_groups(char *text, int *count) {
   size_t most = 1;
   for (const char *each = text; *each != '\0'; each++) most += *each == ',';
   gid_t *groups = calloc(most, sizeof *groups);
-  if (groups == NULL) fail("remember the supplementary groups", "");
+  if (groups == NULL) fail("allocate memory for the supplementary groups", "");
   *count = 0;
   for (char *each = strtok(text, ","); each != NULL; each = strtok(NULL, ",")) {
-    groups[(*count)++] = (gid_t)parse(each, 10, MOST_ID, "a group");
+    groups[(*count)++] = (gid_t)parse(each, 10, MOST_ID, "group ID");
   }
   return groups;
 }
@@ -179,7 +179,7 @@ static void forgo_protection(void) {
     rewind(file);
     (void)fputs("0", file);
   }
-  if (fclose(file) != 0 && is_protected) fail("forgo the protection of its parent from the OOM killer", "");
+  if (fclose(file) != 0 && is_protected) fail("drop the OOM killer protection of its parent", "");
 }
 
 /* What a change of user leaves as it is. */
@@ -188,7 +188,7 @@ static void leave_behind_root(void) {
   /* A new session keyring. While the caller is root, its size counts for root: other users may have 200 keys only. */
   if (syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL) == -1) {
     /* The kernel has no keys; or a container refuses this call, and then refuses it to the kid, too. */
-    if (errno != ENOSYS && errno != EPERM) fail("leave the keys of root", "");
+    if (errno != ENOSYS && errno != EPERM) fail("leave the keyring of root", "");
   }
   /*
    * The capabilities that an exec may grant, one by one up to the last that the kernel knows. Root in a container may not be
@@ -216,14 +216,14 @@ static void become(uid_t user, gid_t group, char *list) {
   free(groups);
   /* The supplementary groups need no check: setgroups has succeeded. */
   if (!is_now(user, group) || can_get_back(group)) {
-    say("cannot give up root for good: the system grants it back; look at its capabilities and securebits");
+    say("cannot drop root permanently: it can be regained; check the capabilities and securebits");
     exit(CANNOT_LAUNCH);
   }
 #ifdef __linux__
   /* The inheritable ones are left. */
   struct __user_cap_header_struct self = { _LINUX_CAPABILITY_VERSION_3, 0 };
   struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
-  if (syscall(SYS_capset, &self, none) == -1) fail("give up its capabilities", "");
+  if (syscall(SYS_capset, &self, none) == -1) fail("drop its capabilities", "");
 #endif
 }
 
@@ -238,7 +238,7 @@ static void may_read(const char *file) {
     name[length] = '\0';
     file = name;
   }
-  say("user %lld may not read %s; give its directories and itself to that user or group, or to all", user, file);
+  say("user %lld cannot read %s; make the file and its directories accessible to that user", user, file);
   exit(CANNOT_LAUNCH);
 }
 
@@ -280,15 +280,15 @@ int main(int argc, char **argv) {
   int option, file_count = 0;
   /* There cannot be more files than arguments. */
   const char **files = calloc((size_t)argc + 1, sizeof *files);
-  if (files == NULL) fail("remember its arguments", "");
+  if (files == NULL) fail("allocate memory for its arguments", "");
   /* The + makes glibc stop at the program's name, so that it does not parse the program's own options. */
   while ((option = getopt(argc, argv, "+p:k:m:u:g:G:d:r:nsx")) != -1) {
     switch (option) {
-      case 'p': parent = parse(optarg, 10, 2147483647, "a process"); break;
+      case 'p': parent = parse(optarg, 10, 2147483647, "process ID"); break;
       case 'k': keep = parse(optarg, 10, 2147483647, "descriptors"); break;
-      case 'm': mask = parse(optarg, 8, 0777, "a umask"); break;
-      case 'u': user = parse(optarg, 10, MOST_ID, "a user"); break;
-      case 'g': group = parse(optarg, 10, MOST_ID, "a group"); break;
+      case 'm': mask = parse(optarg, 8, 0777, "umask"); break;
+      case 'u': user = parse(optarg, 10, MOST_ID, "user ID"); break;
+      case 'g': group = parse(optarg, 10, MOST_ID, "group ID"); break;
       case 'G': groups = optarg; break;
       case 'd': directory = optarg; break;
       case 'r': files[file_count++] = optarg; break;
@@ -300,7 +300,7 @@ int main(int argc, char **argv) {
   }
   bool drops = user > 0 && group >= 0 && groups != NULL;
   if (optind >= argc || parent < 0 || keep < 3 || (!drops && (user >= 0 || group >= 0 || groups != NULL))) {
-    say("cannot be launched: it takes -p, -k and a program, and -u (not 0), -g and -G together");
+    say("cannot be launched: it requires -p, -k and a program, and -u (not 0), -g and -G together");
     return CANNOT_LAUNCH;
   }
 
@@ -310,21 +310,21 @@ int main(int argc, char **argv) {
   if (directory != NULL && chdir(directory) == -1) fail("enter the directory ", directory);
   for (int file = 0; file < file_count; file++) may_read(files[file]);
 #ifdef __linux__
-  if (no_new_privileges && prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) == -1) fail("forgo new privileges", "");
-  if (prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL, 0UL, 0UL, 0UL) == -1) fail("follow its parent", "");
+  if (no_new_privileges && prctl(PR_SET_NO_NEW_PRIVS, 1UL, 0UL, 0UL, 0UL) == -1) fail("set no_new_privs", "");
+  if (prctl(PR_SET_PDEATHSIG, (unsigned long)SIGKILL, 0UL, 0UL, 0UL) == -1) fail("set the parent death signal", "");
 #else
   (void)no_new_privileges;
 #endif
   /* If the parent had died before the call above, no signal would come. */
   if (getppid() != (pid_t)parent) {
-    say("cannot be launched: its parent %lld has gone", parent);
+    say("cannot be launched: its parent %lld has exited", parent);
     return CANNOT_LAUNCH;
   }
   take_environment();
   char self[24];
   (void)snprintf(self, sizeof self, "%ld", (long)getpid());
   if (getenv("LISTEN_FDS") != NULL && setenv("LISTEN_PID", self, 1) == -1) fail("set LISTEN_PID", "");
-  if (refuses_calls && refuse_calls() == -1 && errno != ENOSYS) fail("refuse system calls, as the option seccomp demands", "");
+  if (refuses_calls && refuse_calls() == -1 && errno != ENOSYS) fail("install the system call filter for the option seccomp", "");
 
   if (is_open) execute_open((int)keep, argv + optind);
   else execvp(argv[optind], argv + optind);

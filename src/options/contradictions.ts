@@ -61,7 +61,7 @@ export function exclude(one: OptionName, other: OptionName, given: Values): bool
 export function refuseContradictions(given: Values, pool: Pool): void {
   refuseIf(
     servingNames.every((name) => given[name] === undefined),
-    'one of handler (a module that serves connections), app (a program that listens by itself), program (a command run for each), kid (a command that speaks the protocol) and server (a command that accepts by itself) must be given',
+    'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
   )
   for (const name of optionNames) {
     const { needs, shorterThan } = rowOf(name)
@@ -69,7 +69,7 @@ export function refuseContradictions(given: Values, pool: Pool): void {
       const [one, other] = pair
       if (!counts(one, given) || !counts(other, given)) continue
       throw new UsageError(
-        `${named(one, given)} and ${named(other, given)} contradict each other: ${why}`,
+        `${named(one, given)} and ${named(other, given)} cannot be combined: ${why}`,
       )
     }
     if (needs !== undefined && counts(name, given)) {
@@ -77,7 +77,7 @@ export function refuseContradictions(given: Values, pool: Pool): void {
         const value = given[other] ?? standardOf(other as OptionName, given)
         return values === 'any' ? value !== undefined : values.some((each) => each === value)
       })
-      refuseIf(!isThere, `${name} must come with ${needed(needs.options)}: ${needs.why}`)
+      refuseIf(!isThere, `${name} requires ${needed(needs.options)}: ${needs.why}`)
     }
     if (shorterThan !== undefined) {
       const [own, longer] = [name, shorterThan.option as OptionName].map((each) =>
@@ -108,28 +108,28 @@ export function needed(options: Readonly<Record<string, readonly string[] | 'any
 const among: readonly Rule[] = [
   {
     options: ['startKids', 'minSpare'],
-    rule: 'at most `maxKids`: there are never more kids than that',
+    rule: 'at most `maxKids`: the pool never grows beyond that',
     broken({ maxKids: given }, { maxKids, startKids, minSpare }) {
       const [name, count] = startKids > maxKids ? ['startKids', startKids] : ['minSpare', minSpare]
       if (Number(count) <= maxKids) return undefined
       const from = given === undefined ? 'by default' : 'as given'
-      return `${name} (${count}) must be at most maxKids (${maxKids} ${from}): there are never more kids than that`
+      return `${name} (${count}) must be at most maxKids (${maxKids} ${from}): the pool never grows beyond that`
     },
   },
   {
     options: ['minSpare'],
-    rule: 'at most `maxSpare`: kids would be started and retired for ever',
+    rule: 'at most `maxSpare`: kids would be started and retired endlessly',
     broken: (_, { minSpare, maxSpare }) =>
       minSpare > maxSpare
-        ? `minSpare (${minSpare}) must be at most maxSpare (${maxSpare}): kids would be started and retired for ever`
+        ? `minSpare (${minSpare}) must be at most maxSpare (${maxSpare}): kids would be started and retired endlessly`
         : undefined,
   },
   {
     options: ['startKids'],
-    rule: 'at least 1 unless `minSpare` is 0: minSpare asks for idle kids from the start',
+    rule: 'at least 1 unless `minSpare` is 0: minSpare requires idle kids at startup',
     broken: (_, { startKids, minSpare }) =>
       startKids === 0 && minSpare > 0
-        ? `startKids (0) must be at least 1 unless minSpare is 0: minSpare (${minSpare}) asks for idle kids from the start`
+        ? `startKids (0) must be at least 1 unless minSpare is 0: minSpare (${minSpare}) requires idle kids at startup`
         : undefined,
   },
   {
@@ -138,16 +138,16 @@ const among: readonly Rule[] = [
     broken: ({ overloadReply, overload, shedAfter }) =>
       overloadReply === undefined || overload === 'abrupt' || shedAfter !== undefined
         ? undefined
-        : 'overloadReply and overload "graceful" contradict each other without shedAfter: nothing is shed, so no client gets the reply',
+        : 'overloadReply requires shedAfter or overload "abrupt": otherwise nothing is shed, so no client gets the reply',
   },
   {
     options: ['shedAfter'],
-    rule: 'not with a Unix socket in `listen`: the system does not report how many connections wait there',
+    rule: 'not with a Unix socket in `listen`: the system does not report its queue length',
     broken({ shedAfter, listen = [] }) {
       const unix = (listen as Options['listen']).find(({ kind }) => kind === 'unix')
       return shedAfter === undefined || unix === undefined
         ? undefined
-        : `shedAfter and listen ${show(formatListenAddress(unix))} contradict each other: the system does not report how many connections wait on a Unix socket`
+        : `shedAfter and listen ${show(formatListenAddress(unix))} cannot be combined: the system does not report the queue length of a Unix socket`
     },
   },
 ]

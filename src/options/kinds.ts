@@ -209,7 +209,7 @@ export function path(placeholder: string, what: string): Kind<string, string> {
 /** One or more paths, made absolute. `what` describes the file of each in errors. */
 export function paths(what: string): Kind<string | readonly string[], readonly string[]> {
   const { placeholder, read } = path('FILE', what)
-  const expected = `one path or more, of ${what}`
+  const expected = `one or more paths of ${what}`
   return {
     placeholder,
     isPath: true,
@@ -264,7 +264,7 @@ export function account(kind: 'user' | 'group'): Kind<string | number, string | 
       if (isWithin(id, 0, MAX_ID)) return id
       // Names that useradd accepts, and the domains and dots of directory services.
       if (typeof id === 'string' && /^\w[\w.@\\-]*\$?$/.test(id)) return id
-      return refuse(called, `the name or the number of a ${kind}`, given)
+      return refuse(called, `the name or ID of a ${kind}`, given)
     },
     write: (value) => JSON.stringify(value),
   }

@@ -58,7 +58,7 @@ const HANDED_NAME = /^[ -~]{1,255}$/
  */
 export function parseListenAddress(text: string, what = 'a listen address'): ListenAddress {
   const refuse = (must: string): never => {
-    const hint = /\$\{?\w/.test(text) ? ': nothing has put a value in place of the variable' : ''
+    const hint = /\$\{?\w/.test(text) ? ': the variable was not expanded' : ''
     throw new UsageError(`${what} must ${must}, not ${JSON.stringify(text)}${hint}`)
   }
   const plain = text.replace(TLS, (_, before: string, after: string) =>
@@ -140,14 +140,14 @@ function parseUnix(rest: string, name: string | undefined, refuse: Refuse): List
     if (mode !== undefined && address.mode === undefined) address.mode = Number.parseInt(mode, 8)
     else if (key === 'user' && owner && address.user === undefined) address.user = owner
     else if (key === 'group' && owner && address.group === undefined) address.group = owner
-    else refuse('have nothing but mode=0660, user=NAME and group=NAME after ?, joined by &')
+    else refuse('have only mode=0660, user=NAME and group=NAME after ?, joined by &')
   }
   return address
 }
 
 function parseFd(text: string, name: string | undefined, refuse: Refuse): ListenAddress {
   const fd = FD_NUMBER.test(text) ? Number(text) : MAX_FD + 1
-  if (fd > MAX_FD) refuse(`have the number of a descriptor after fd:, from 0 to ${MAX_FD}`)
+  if (fd > MAX_FD) refuse(`have a file descriptor number after fd:, from 0 to ${MAX_FD}`)
   return { kind: 'fd', name: name ?? `fd:${fd}`, fd }
 }
 

@@ -11,13 +11,13 @@ export interface NodeFlag {
   readonly words: readonly string[]
 }
 
-const otherProgram = 'with this flag, Node.js does not run the kid'
+const otherProgram = 'with this flag, Node.js would not run the kid'
 
 /** Flags that kids cannot have, and why. */
 // biome-ignore format: one row a line
 const unfit: readonly { readonly name: RegExp; readonly because: string }[] = [
-  { name: /^--(inspect|debug)(-|$)/, because: 'all kids would use the same port, and inspectKids gives each its own' },
-  { name: /^--watch(-|$)/, because: 'kids are replaced by a reload' },
+  { name: /^--(inspect|debug)(-|$)/, because: 'all kids would use the same port; use inspectKids to give each its own' },
+  { name: /^--watch(-|$)/, because: 'use the watch option of preforkd instead' },
   { name: /^--(experimental-)?test(-|$)/, because: otherProgram },
   { name: /^(-e|--eval|-p|-pe|--print|-c|--check|-i|--interactive|--input-type|--run)$/, because: otherProgram },
   { name: /^--(build-snapshot|snapshot-blob|build-sea|experimental-sea-config|prof-process)(-|$)/, because: otherProgram },
@@ -66,11 +66,11 @@ export function checkFlags(words: readonly string[], called: string): void {
     const because = !flag.name.startsWith('-')
       ? 'it is not a flag, so Node.js would run it instead of the kid'
       : /\s/.test(flag.name)
-        ? 'write a value as a word of its own, or after ='
+        ? 'pass the value as a separate item, or after ='
         : whyUnfit(flag)
     if (because === undefined) continue
     throw new UsageError(
-      `${called} must have flags of Node.js for kids, not "${flag.words[0]}": ${because}`,
+      `${called} must contain Node.js flags for kids, not "${flag.words[0]}": ${because}`,
     )
   }
 }

@@ -43,11 +43,11 @@ export function parseOptions(input: PreforkerOptions, cores = availableParalleli
   )
   if (read.listen.length === 0 && given.app === undefined) {
     throw new UsageError(
-      `listen: ${ofProgram} is for app, because nothing else opens a listener itself`,
+      `listen: ${ofProgram} requires app, because nothing else opens its own listeners`,
     )
   }
   if (!hasClients(read) && given.app === undefined) {
-    throw new UsageError('listen off is for app: all others only serve clients')
+    throw new UsageError('listen off requires app: nothing else can run without clients')
   }
   const options: Options = {
     ...{ blocking: 'off', waitReady: 'off', proxyProtocol: 'off' },
@@ -137,5 +137,5 @@ function freeze<T extends object>(value: T): Readonly<T> {
 export function unknownOption(name: string, where = ''): UsageError {
   const near = nearest(name, optionNames)
   const hint = near === undefined ? '' : `, did you mean ${near}?`
-  return new UsageError(`there is no option ${show(name)}${where}${hint}`)
+  return new UsageError(`unknown option ${show(name)}${where}${hint}`)
 }

@@ -53,20 +53,20 @@ export type Rows = Readonly<Record<string, Row>>
 /** For options on connections that a handler module serves. */
 export const onlyOfHandlers: Exclusion = {
   options: ['program', 'kid', 'server'],
-  why: 'it is for connections that a module or an app serves',
+  why: 'it applies only to connections served by a handler module or an app',
 }
 
 /** For options of the accept round. A server that accepts by itself has none. */
 export const notOfServers: Exclusion = {
   options: ['server'],
-  why: 'the parent sees nothing of the connections that a server accepts by itself',
+  why: 'the parent cannot see connections that a server accepts itself',
 }
 
 /** For options of Node.js. */
 export const onlyOfNode: readonly Exclusion[] = [
   {
     options: ['kid', 'server'],
-    why: 'it is only for kids that preforkd runs with Node.js',
+    why: 'it applies only to kids that preforkd runs with Node.js',
   },
 ]
 

@@ -5,9 +5,9 @@ export type Protocol = 'tcp' | 'http' | 'scgi'
 
 /** What a module exports that speaks it, in words. */
 export const whatIs: Readonly<Record<Protocol, string>> = {
-  tcp: 'a function for connections',
+  tcp: 'a connection handler',
   http: 'an HTTP app',
-  scgi: 'a function for SCGI',
+  scgi: 'an SCGI handler',
 }
 
 /** A line for the shell, or a program with its arguments. */

@@ -58,7 +58,7 @@ export function quoteLine(line: string): string {
 /** Checks our own numbers too, because the parent would kill a healthy kid for a wrong one. */
 export function check(value: number, least: number, most: number): number {
   if (Number.isInteger(value) && value >= least && value <= most) return value
-  throw new InternalError(`${value} in a protocol line, where ${least} to ${most} can stand`)
+  throw new InternalError(`${value} in a protocol line is outside the range ${least} to ${most}`)
 }
 
 /** Makes free text fit `room` bytes of a line: printable, not empty, cut. */

@@ -111,7 +111,7 @@ export function parseStatus(line: string): Status | string {
   if (line === 'primary') return { type: 'primary' }
   if (line === 'shutdown graceful') return { type: 'shutdown', graceful: true }
   if (line === 'shutdown now') return { type: 'shutdown', graceful: false }
-  return refuse(line, 'a line of the protocol')
+  return refuse(line, 'a valid protocol line')
 }
 
 /** What can happen to connections of an order. Each line has this word, the order's number and a count. */

@@ -18,7 +18,7 @@ const behindProgram = ['preforkd.node', 'launch']
 
 /** Says on other systems than Linux that nobody has tried preforkd there. No script runs at the installation to say it. */
 export function untestedWarning(system: string = process.platform): string | undefined {
-  return system === 'linux' ? undefined : `preforkd was never tested on ${system}`
+  return system === 'linux' ? undefined : `preforkd has not been tested on ${system}`
 }
 
 /**
@@ -27,7 +27,7 @@ export function untestedWarning(system: string = process.platform): string | und
  */
 export function nativeFile(name: string, folder?: string): string {
   if (process.platform === 'win32') {
-    throw new UsageError('preforkd does not run on Windows; it runs there in WSL')
+    throw new UsageError('preforkd does not run on Windows; use WSL')
   }
   if (programFd !== undefined) {
     return `/proc/self/fd/${programFd + 1 + behindProgram.indexOf(name)}`
@@ -47,10 +47,10 @@ const noExec = /failed to map segment|Operation not permitted/
 export function nativeFailure(code: string, cause: unknown, folder = packageFolder()): SystemError {
   const sources = join(folder, 'src/native')
   const remedy = noExec.test(String((cause as Error | undefined)?.message))
-    ? 'its disk is mounted with noexec: install preforkd on one that is not'
+    ? 'its file system is mounted with noexec: install preforkd elsewhere'
     : existsSync(sources)
       ? `build it with \`npx --yes node-gyp rebuild -C ${sources}\`, which needs a C compiler, make and python3`
-      : 'preforkd is not where its files are: if a bundler has moved it, declare it external, as in `esbuild --external:preforkd`'
+      : 'preforkd cannot find its files: if it was bundled, mark it as external, as in `esbuild --external:preforkd`'
   const error = new SystemError(`loading native code for ${machine}`, code, remedy)
   error.cause = cause
   return error

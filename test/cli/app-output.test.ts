@@ -42,7 +42,7 @@ test('a failed reload quotes the last error', async (t) => {
   const run = await serve(t, [path])
   writeFileSync(path, exits)
   run.signal('SIGHUP')
-  await run.logged(/^reload failed: cannot reach the database; generation 1 goes on$/)
+  await run.logged(/^reload failed: cannot reach the database; generation 1 keeps serving$/)
   await run.stop(t)
 })
 

@@ -38,7 +38,7 @@ test('a file in JSON is read as people save it', async (t) => {
 
 test('an error in JSON has its line', async (t) => {
   const cwd = t.testdir({ 'preforkd.config.json': '{\n  "kids": 3\n  "slots": 2\n}' })
-  await t.rejects(read(cwd), /does not load: SyntaxError: Comma expected in line 3$/)
+  await t.rejects(read(cwd), /failed to load: SyntaxError: Comma expected on line 3$/)
 })
 
 test('further names count only if there is none of the usual ones', async (t) => {
@@ -89,7 +89,7 @@ test('a variable that nothing has replaced is named', async (t) => {
   const literal = ['--listen', '0.0.0.0:$PORT']
   await t.rejects(
     read(t.testdir({}), { PREFORKD_HANDLER: './h.js' }, literal),
-    /nothing has put a value in place of the variable$/,
+    /the variable was not expanded$/,
   )
 })
 
@@ -100,7 +100,7 @@ test('a script for another language is no program', async (t) => {
     node: '#!/usr/bin/env node\n',
     'plain.js': 'listen()',
   })
-  t.match(whyNoProgram(join(cwd, 'shell'), []), /is a script for sh, not for Node\.js/)
-  t.match(whyNoProgram(join(cwd, 'python'), []), /is a script for python3/)
+  t.match(whyNoProgram(join(cwd, 'shell'), []), /is a sh script, not a Node\.js script/)
+  t.match(whyNoProgram(join(cwd, 'python'), []), /is a python3/)
   for (const name of ['node', 'plain.js']) t.equal(whyNoProgram(join(cwd, name), []), undefined)
 })

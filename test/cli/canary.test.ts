@@ -116,7 +116,7 @@ test('a rollback, a new reload and a stop each end a canary at once', async (t) 
 
   const five = await canary('five')
   await run.stop(t)
-  await isEnded(five, /the server (stops|has stopped)/)
+  await isEnded(five, /the server (is stopping|has stopped)/)
 })
 
 test('an upgrade ends a canary at once', async (t) => {
@@ -133,7 +133,7 @@ test('a canary is refused where two releases cannot share the traffic', async (t
   for (const [flags, code, sentence] of [
     [['reload', '--canary', '1m'], 1, /canary is not possible: with reloadStep "all"/],
     [['reload', '--canary', 'soon'], 2, /canary must be/],
-    [['reload', '--canary', '1m', '--force'], 2, /force and canary contradict each other/],
+    [['reload', '--canary', '1m', '--force'], 2, /force and canary cannot be combined/],
     [['stop', '--force'], 2, /--force is only for reload/],
   ] as const) {
     const command = new Run(t, [...flags, ...control])

@@ -18,7 +18,7 @@ test('a server is ready, serves, is not disturbed by what means nothing, and fin
   const { addresses, kids, pid, msg } = await run.ready()
   t.match(addresses, [/^127\.0\.0\.1:[1-9]\d+$/])
   t.strictSame([pid, kids, run.kids.length], [run.pid, 2, 2])
-  t.equal(msg, `ready: 2 kids on ${addresses[0]}, pid ${run.pid}, for this machine alone`)
+  t.equal(msg, `ready: 2 kids on ${addresses[0]}, pid ${run.pid}, localhost only`)
   const first = run.kids
   for (let i = 0; i < 50; i++) {
     for (const name of ['SIGCHLD', 'SIGCONT', 'SIGPIPE'] as const) run.signal(name)

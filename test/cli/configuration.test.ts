@@ -131,7 +131,7 @@ test('of options that exclude each other the one from the stronger place counts'
   }
   t.equal(
     await read(t, ['--node-args=--no-warnings'], { PREFORKD_SERVER: 's' }),
-    'nodeArgs and server contradict each other: it is only for kids that preforkd runs with Node.js',
+    'nodeArgs and server cannot be combined: it applies only to kids that preforkd runs with Node.js',
     'what serves gives way only to what serves instead',
   )
   const pool = { ...handler, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
@@ -142,7 +142,7 @@ test('of options that exclude each other the one from the stronger place counts'
   })
   t.equal(
     await read(t, [], { ...handler, PREFORKD_KIDS: '9', PREFORKD_MAX_KIDS: '3' }),
-    'kids and maxKids contradict each other: kids sets a fixed pool, and maxKids is for a pool that grows',
+    'kids and maxKids cannot be combined: kids sets a fixed pool size, but maxKids is for an autoscaling pool',
     'from one place they contradict each other',
   )
   for (const name of ['KIDS', 'START_KIDS', 'MIN_SPARE', 'MAX_SPARE', 'MAX_KIDS']) {
@@ -261,18 +261,18 @@ test('a file that is not to be used is refused by its name, in one sentence', as
       'configuration file FILE must export an object of options, a list of them, or a function that returns one, not undefined',
     ],
     ['export default []', 'configuration file FILE has an empty list of servers'],
-    ['export default {', /^configuration file FILE does not load: /],
-    ['throw new Error("no\\nway")', 'configuration file FILE does not load: Error: no'],
+    ['export default {', /^configuration file FILE failed to load: /],
+    ['throw new Error("no\\nway")', 'configuration file FILE failed to load: Error: no'],
     [
       'export default () => { throw new TypeError("no") }',
-      'configuration file FILE does not load: TypeError: no',
+      'configuration file FILE failed to load: TypeError: no',
     ],
     [
       'import "./nowhere.js"; export default {}',
-      /^configuration file FILE does not load: Error: Cannot find module /,
+      /^configuration file FILE failed to load: Error: Cannot find module /,
     ],
-    ['export default { slts: 1 }', 'there is no option "slts" in FILE, did you mean slots?'],
-    ['export default { config: "x" }', 'there is no option "config" in FILE'],
+    ['export default { slts: 1 }', 'unknown option "slts" in FILE, did you mean slots?'],
+    ['export default { config: "x" }', 'unknown option "config" in FILE'],
     [
       'export default { slots: "eight" }',
       'slots in FILE must be a whole number from 1 to 10000, not "eight"',
@@ -281,7 +281,7 @@ test('a file that is not to be used is refused by its name, in one sentence', as
     ['export default { onReady: 1 }', 'onReady in FILE must be a function, not 1'],
     [
       'export default { kids: 2, maxKids: 3 }',
-      'kids and maxKids contradict each other: kids sets a fixed pool, and maxKids is for a pool that grows (configuration file: FILE)',
+      'kids and maxKids cannot be combined: kids sets a fixed pool size, but maxKids is for an autoscaling pool (configuration file: FILE)',
     ],
   ] as const) {
     const files = { 'preforkd.config.mjs': text }
@@ -299,11 +299,11 @@ test('a file that is not there, no file, or one of two, is refused', async (t) =
   t.equal(await refusal({ argv: ['--config', '.'] }), 'configuration file CWD is not a file')
   t.equal(
     await refusal({ files: { 'preforkd.config.js': '', 'preforkd.config.json': '{}' } }),
-    'preforkd.config.js and preforkd.config.json are both in CWD: say with --config which one counts',
+    'both preforkd.config.js and preforkd.config.json exist in CWD: choose one with --config',
   )
   t.match(
     await refusal({ files: { 'preforkd.config.json': '{"slots": }' } }),
-    /^configuration file CWD\/preforkd\.config\.json does not load: SyntaxError: /,
+    /^configuration file CWD\/preforkd\.config\.json failed to load: SyntaxError: /,
   )
 })
 

@@ -28,7 +28,7 @@ t.test('our own kid passes', async (t) => {
     lines.map((line) => line.replace(/ \(.*/, '')),
     [
       ...titles.slice(0, -1).map((title) => `ok   ${title}`),
-      `skip ${titles.at(-1)}: this kid is our own`,
+      `skip ${titles.at(-1)}: this is preforkd's own kid`,
       `${titles.length - 1} passed, 0 failed, 1 skipped`,
     ],
   )
@@ -39,9 +39,9 @@ t.test('a kid that does not come up is tried no further, and what it wrote is sh
   const kid = `${process.execPath} ${fixture('kids/exits-on-boot.js')}`
   const { code, lines } = await conform(t, ['--kid', kid])
   t.strictSame(lines, [
-    `FAIL ${titles[0]}: expected "idle SLOTS", but it said nothing, and ended with exit code 7`,
+    `FAIL ${titles[0]}: expected "idle SLOTS", but it sent nothing, and exited with code 7`,
     '     the kid wrote: I cannot find my socks',
-    `0 passed, 1 failed, 0 skipped, ${titles.length - 1} not tried, because no kid comes up`,
+    `0 passed, 1 failed, 0 skipped, ${titles.length - 1} not run, because the kid does not start`,
   ])
   t.equal(code, 1)
 })
@@ -64,9 +64,9 @@ t.test('its flags are its own, and what cannot be is refused in a sentence', asy
   const help = parseFlags(['conform', '--help'])
   t.match(help, { action: 'print', text: /^Usage: preforkd conform --kid COMMAND/ })
   for (const [argv, sentence] of [
-    [[], 'conform must be given a kid to try: --kid COMMAND or --handler FILE'],
+    [[], 'conform needs a kid to test: --kid COMMAND or --handler FILE'],
     [['--kidd', 'x'], "unknown option '--kidd', did you mean --kid?"],
-    [['--kid'], '--kid must have a value'],
+    [['--kid'], '--kid requires a value'],
     [[...kid, '--listen', '1'], "unknown option '--listen'"],
     [
       ['--kid', 'python3', 'kid.py'],
@@ -74,11 +74,11 @@ t.test('its flags are its own, and what cannot be is refused in a sentence', asy
     ],
     [
       [...kid, '--handler', 'h.js'],
-      "--kid and --handler contradict each other: --handler is for preforkd's own kid",
+      "--kid and --handler cannot be combined: --handler is for preforkd's own kid",
     ],
     [
       [...kid, '--slots', '2'],
-      "--kid and --slots contradict each other: --slots is for preforkd's own kid",
+      "--kid and --slots cannot be combined: --slots is for preforkd's own kid",
     ],
     [[...kid, '--only', 'tea'], '--only must be part of a case\'s title, not "tea"'],
     [

@@ -26,7 +26,7 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
   const control = new Control(path, patience)
   t.match(
     await written(control, 'stack 1'),
-    /^no JavaScript runs there|\(node:/,
+    /^not running JavaScript|\(node:/,
     'it waits for clients',
   )
   const profile = JSON.parse(await written(control, 'profile 1'))
@@ -39,7 +39,7 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
     await control.borrow('/kids/1/inspector?for=heap', async (address) => {
       const { host, pathname } = new URL(address)
       t.match(await written(control, 'kids'), / late /)
-      await t.rejects(written(control, 'stack 1'), { message: /looks into kid 1 already/ })
+      await t.rejects(written(control, 'stack 1'), { message: /kid 1 is already being inspected/ })
       const program = `
         const paths = ['/json/list', '/json', '/json/version']
         const answers = paths.map(async (path) => {
@@ -62,7 +62,7 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
     shown = await written(control, 'kids')
     return shown.includes('hangs')
   }, 'the kid to hang')
-  t.match(shown, /^ +1 .* hangs since \d+s /m)
+  t.match(shown, /^ +1 .* blocked for \d+s /m)
   t.match(await written(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
   t.notMatch(run.stderr, /debugger|inspector\b(?!\?)/i, 'the log has no word of the inspector')
   await client.leave()
@@ -82,7 +82,7 @@ export default (socket) => socket.once('data', () => {
   )
   const permission = ['--experimental-permission', '--allow-fs-read=*', '--allow-addons']
   for (const [flags, env, why] of [
-    [[], { OPENS: '1' }, /it is open already, at 127\.0\.0\.1:\d+$/],
+    [[], { OPENS: '1' }, /it is already open at 127\.0\.0\.1:\d+$/],
     [permission.map((flag) => `--node-args=${flag}`), {}, /Node\.js does not allow it$/],
   ] as const) {
     const path = socketPath(t)
@@ -92,7 +92,7 @@ export default (socket) => socket.once('data', () => {
     await client.connected
     await run.logged(/^loops/)
     const said = (await written(control, 'stack 1')).trim()
-    t.match(said, /^its inspector does not open, so nobody knows where it is: /)
+    t.match(said, /^no stack available, because its inspector did not open: /)
     t.match(said, why)
     await t.rejects(written(control, 'profile 1'), { message: why })
     run.signal('SIGINT')
@@ -105,7 +105,7 @@ test('ctl records what requests cost, also in kids that start meanwhile', async 
   const path = socketPath(t)
   const run = await serve(t, [...hangs, '--control', path])
   const control = new Control(path, patience)
-  await t.rejects(written(control, 'record'), { message: 'no HTTP request has ended within 0.5 s' })
+  await t.rejects(written(control, 'record'), { message: 'no HTTP request completed within 0.5 s' })
 
   let isOver = false
   const recorded = written(control, 'record', { seconds: '6' }).finally(() => {

@@ -51,15 +51,15 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   const named = `(server c, pid ${run.pid})\n`
   t.equal(await ctl(control, 'resize +1'), `resized ${named}`)
   t.equal(await ctl(control, 'resize -1'), `resized ${named}`)
-  t.equal(await ctl(control, 'kid 99'), '1: there is no kid 99: it has gone, or never was')
+  t.equal(await ctl(control, 'kid 99'), '1: there is no kid 99: it has exited, or never existed')
   t.match(await ctl(control, 'resize'), /^1: by must be 1/)
-  t.match(await ctl(control, 'kid'), /^2: say which kid by its number/)
+  t.match(await ctl(control, 'kid'), /^2: expected a kid number/)
   t.match(await ctl(control, 'kids 3'), /^2: unexpected argument "3": ctl kids takes nothing/)
   t.match(await ctl(control, 'toString'), /^2: ctl has no command "toString"/)
 
   await t.rejects(control.get('/tomorrow?kid=1'), {
     exitCode: 1,
-    message: `the server at ${path} is of another release, which cannot do this`,
+    message: `the server at ${path} runs a different preforkd version, which does not support this command`,
   })
 
   writeFileSync(handler, 'export default 1')
@@ -87,14 +87,14 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   t.equal(await ctl(control, 'stop now'), `stopped (server c, pid ${heir.pid})\n`)
   await until(() => run.left().length === 0, 'the new parent to end')
   t.notOk(existsSync(path))
-  t.match(await ctl(control, 'status'), /^3: no server has the control socket /)
+  t.match(await ctl(control, 'status'), /^3: no server is listening on the control socket /)
 })
 
 test('what is no server, or does not answer, is found out', async (t) => {
   const path = socketPath(t)
   const silent = createServer((socket) => socket.resume()).listen(path)
   await new Promise((resolve) => silent.once('listening', resolve))
-  t.match(await ctl(new Control(path, 50), 'status'), /^3: .* does not answer within 0\.05 s$/)
+  t.match(await ctl(new Control(path, 50), 'status'), /^3: .* did not respond within 0\.05 s$/)
   silent.removeAllListeners('connection')
   // The client of before may come only now, and has gone.
   silent.on('connection', (socket) =>
@@ -103,14 +103,17 @@ test('what is no server, or does not answer, is found out', async (t) => {
       .resume()
       .end('220 mail\r\n'),
   )
-  t.match(await ctl(new Control(path), 'status'), /^3: the server at .* gave no answer: /)
+  t.match(await ctl(new Control(path), 'status'), /^3: the server at .* did not respond: /)
   await new Promise((resolve) => silent.close(resolve))
   const file = `${path}.file`
   writeFileSync(file, 'text')
-  t.match(await ctl(new Control(file), 'status'), /^(2: .* is no socket|3: the server that had)/)
+  t.match(
+    await ctl(new Control(file), 'status'),
+    /^(2: .* is not a socket|3: the server that created)/,
+  )
   const why = await chooseServer({ pid: '0' }).catch(({ message }) => message)
   // Servers of other tests are in the usual place, and one of them refuses to say how it is.
-  t.match(why, /^(no server with pid 0|another release of preforkd was installed)/)
+  t.match(why, /^(no server with pid 0|a different preforkd version was installed)/)
 })
 
 /** Servers and this process must agree on where an ordinary user's control sockets are. */
@@ -135,8 +138,11 @@ test('a server that is slow is not taken for none, and another of its name not f
   await Promise.all([slow.ready(), other.ready()])
   const why = (which: Which) => chooseServer(which, 500).catch(({ message }) => message)
   slow.signal('SIGSTOP')
-  t.match(await why({ pid: `${slow.pid}` }), /^the server with pid \d+ runs, but does not answer: /)
-  t.match(await why({ name }), `${slow.pid} (does not answer)`)
+  t.match(
+    await why({ pid: `${slow.pid}` }),
+    /^the server with pid \d+ is running but not responding: /,
+  )
+  t.match(await why({ name }), `${slow.pid} (not responding)`)
   t.match(await why({ name: `${name}0` }), /^no server with the name /, 'its title has its name')
   slow.signal('SIGCONT')
   for (const run of [slow, other]) {
@@ -171,7 +177,7 @@ test('on a terminal there are a prompt and a screen, which leaves no trace', {
   const top = await onTerminal(t, `top --control ${path}`, [
     [/1 kid of 1.*1 idle/s, '\x1b[B'],
     [/\[7m.* 1 /, 'k'],
-    [/kill kid 1 and lose its connections\? y or n/, 'y'],
+    [/kill kid 1 and drop its connections\? y or n/, 'y'],
     [/killed kid 1/, 'h'],
     [/this help/, 'q'],
   ])

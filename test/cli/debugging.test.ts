@@ -71,6 +71,6 @@ test('what others can reach is warned of', async (t) => {
   const port = await freePorts()
   const it = await serve(t, [...flags, `--inspect-kids=0.0.0.0:${port}`])
   await it.logged(/^debugger listens on 0\.0\.0\.0:/)
-  await it.logged(/^inspectKids opens debuggers on 0\.0\.0\.0:\d+ and the ports after it: whoever/)
+  await it.logged(/^inspectKids opens debuggers on 0\.0\.0\.0:\d+ and the ports after it: anyone/)
   await it.stop(t)
 })

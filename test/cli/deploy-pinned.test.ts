@@ -6,7 +6,7 @@ import { Run } from '../harness/run.js'
 import { app, Site } from './releases.js'
 
 const release = (name: string) => ({ 'server.js': app(`'${name}'`) })
-const broken = { 'server.js': 'this does not load' }
+const broken = { 'server.js': 'this failed to load' }
 const oneKid = ['--kids', '1', 'current/server.js']
 const onDemand = ['--min-spare', '0', '--idle-timeout', '100ms', 'current/server.js']
 
@@ -109,7 +109,10 @@ test('after a failed deploy in place, the kids are kept until a reload succeeds'
   await run.logged(/^the code in .*shop was rejected/)
   for (let request = 0; request < 10; request++) t.equal(await run.ask(), 'one')
   t.equal((await site.status()).counters.spawns, 2, 'only the reload has started a kid')
-  t.match(await site.ctl('status'), /the code on disk was rejected: no kid is started or recycled/)
+  t.match(
+    await site.ctl('status'),
+    /the code on disk was rejected: no kids will be started or recycled/,
+  )
   t.match(await site.ctl('recycle 1'), /^1: the code on disk was rejected/)
 
   site.write('shop', release('two'))

@@ -50,12 +50,9 @@ t.test('flags about the command are told apart from options', async (t) => {
     ...nothing,
     texts: { watch: ['on'], slots: '2' },
   })
-  t.equal(
-    read('--check', '--print-config'),
-    '--check and --print-config contradict each other: each says what to do',
-  )
+  t.equal(read('--check', '--print-config'), '--check and --print-config cannot be combined')
   t.equal(read('--config='), '--config must be the path of a file, not ""')
-  t.equal(read('--config'), '--config must have a value')
+  t.equal(read('--config'), '--config requires a value')
 })
 
 t.test('a flag and a variable are named after their option', async (t) => {
@@ -66,17 +63,17 @@ t.test('a flag and a variable are named after their option', async (t) => {
 })
 
 t.test('what is no flag of ours is refused', async (t) => {
-  const notNodes = `: Node.js ${process.versions.node} does not know it either`
+  const notNodes = `: it is not an option of Node.js ${process.versions.node} either`
   for (const [argv, sentence] of [
     [['--slts', '1'], "unknown option '--slts', did you mean --slots?"],
     [['--frobnicate', '1'], `unknown option '--frobnicate'${notNodes}`],
     [['--env', 'a'], `unknown option '--env'${notNodes}`],
     [['--on-ready', 'a'], `unknown option '--on-ready'${notNodes}`],
     [['-x'], "unknown option '-x'"],
-    [['--slots'], '--slots must have a value'],
+    [['--slots'], '--slots requires a value'],
     [
       ['--handler', 'a.js', 'h.js'],
-      'unexpected argument "h.js" beside --handler: it would be a program that listens by itself',
+      'unexpected argument "h.js": an app cannot be combined with --handler',
     ],
   ] as const) {
     t.equal(read(...argv), sentence)
@@ -106,3 +103,12 @@ t.test(
     for (const [flag, meaning] of commandFlags) t.ok(plain.includes(`${flag} ${meaning}`), flag)
   },
 )
+
+t.test('ctl COMMAND --help describes that command, with only the flags that apply', async (t) => {
+  const help = (...words: string[]) => (read('ctl', ...words, '--help') as { text: string }).text
+  t.match(help('reload'), /^Usage: preforkd ctl reload .*--pid.*--force.*--canary/s)
+  t.notMatch(help('reload'), /--seconds|Commands:/)
+  t.match(help('profile'), /^Usage: preforkd ctl profile N .*--seconds/s)
+  t.notMatch(help('profile'), '--force')
+  t.match(help(), /^Commands:\n {2}status .*^ {2}reload /ms)
+})

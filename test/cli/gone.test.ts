@@ -19,8 +19,8 @@ test('a server whose configuration and directory have gone says so and goes on',
   server.signal('SIGUSR2')
   await server.said(/^upgrade failed: /)
   t.strictSame(server.lines(/ has gone/), [
-    `no reload: configuration file ${file} has gone since the start`,
-    `upgrade failed: ${file} has gone since the start; this parent goes on`,
+    `no reload: configuration file ${file} was removed after the server started`,
+    `upgrade failed: ${file} was removed after the server started; this parent keeps serving`,
   ])
 
   configure()
@@ -42,7 +42,7 @@ test('a server goes on without its directory, but has no heir there', async (t) 
   })
   rmSync(place.directory, { recursive: true })
   server.signal('SIGUSR2')
-  t.match(await server.said(/^upgrade failed: /), /: the working directory has gone; /)
+  t.match(await server.said(/^upgrade failed: /), /: the working directory no longer exists; /)
   server.signal('SIGHUP')
   await server.said(/^reloaded: /)
   t.match(await server.ask(), /^one /)

@@ -75,7 +75,7 @@ test('a check does not run the program', async (t) => {
   const deploy = new Deploy(t, worker)
   withJobs(deploy, 1)
   const check = ['--check', '--listen', 'off', deploy.handler]
-  t.equal(await printed(t, check, { cwd: deploy.directory }), 'configuration is fine\n')
+  t.equal(await printed(t, check, { cwd: deploy.directory }), 'configuration is valid\n')
   t.same(doneIn(deploy), [])
 })
 

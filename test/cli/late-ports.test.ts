@@ -89,25 +89,25 @@ test('a program that runs moves its server to another address on the same port',
   const isNarrow = async () => (await says(`127.0.0.2:${port}`)) === 'refused'
   await until(isNarrow, 'the wide address to be closed')
   await until(async () => /^\d+$/.test(await says(port)), 'the new address to be open')
-  t.same(run.lines(/needs a restart/), [])
+  t.same(run.lines(/requires a restart/), [])
   await run.stop(t)
 })
 
-test('a reload says that another address on the same port needs a restart', async (t) => {
+test('a reload says that another address on the same port requires a restart', async (t) => {
   const port = await freePorts(1)
   // Each kid probes another address first, which is no reason to warn.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
   const control = ['--control', join(shortDirectory(t), 'control')]
   const wide = `${probe}; open(${port}, '0.0.0.0')`
   const { deploy, run } = await start(t, wide, '--kids', '2', ...control)
-  t.same(run.lines(/needs a restart/), [])
+  t.same(run.lines(/requires a restart/), [])
   deploy.write(program(`open(${port})`))
   const [first, ...others] = (await printed(t, ['reload', ...control])).trimEnd().split('\n')
-  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: another address on the same port needs a restart`
+  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: changing the address on the same port requires a restart`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command says it')
   await run.logged(/^reloaded: generation 2/)
-  t.same(run.lines(/needs a restart/), [warning], 'the log says it once')
+  t.same(run.lines(/requires a restart/), [warning], 'the log says it once')
   await run.stop(t)
 })
 

@@ -20,5 +20,5 @@ test('the programs of pm2 run with the configuration that is made of its file', 
   const [address = ''] = (front?.addresses ?? []) as string[]
   t.equal(await bodyOf(address), 'good day')
   await run.stop(t)
-  await refused(t, ['migrate'], 2, 'say which file, as in ecosystem.config.js')
+  await refused(t, ['migrate'], 2, 'migrate requires a file, such as ecosystem.config.js')
 })

@@ -102,6 +102,6 @@ test('kids of another user have the flags too, and who may not read a module is 
   t.equal(await fails.end(t), 3)
   t.match(
     fails.stderr,
-    /^preforkd: no kid can start: .*user \d+ may not read \/.*\/a\.mjs; give its/m,
+    /^preforkd: no kid can start: .*user \d+ cannot read \/.*\/a\.mjs; make the file/m,
   )
 })

@@ -76,7 +76,7 @@ test('if one kid does not start, all old ones go on', async (t) => {
     `export const setup = ({ index }) => { if (index === 1) throw new Error('no') }\n${release(2)}`,
   )
   server.signal('SIGHUP')
-  await server.said(/^reload failed: .*; generation 1 goes on$/)
+  await server.said(/^reload failed: .*; generation 1 keeps serving$/)
   await server.haveKids(2)
   t.same(server.kids, old)
   t.equal(await bodyOf(server.run), '1')

@@ -50,8 +50,10 @@ test('a file in the working directory says what to serve; HUP reads it anew, and
     pidFile: 'p',
   })
   it.signal('SIGHUP')
-  await it.logged(/^a reload does not change backlog, scheduling, pidFile: that takes a restart$/)
-  await it.logged(/^reloaded: generation 2 serves$/)
+  await it.logged(
+    /^a reload does not change backlog, scheduling, pidFile: that requires a restart$/,
+  )
+  await it.logged(/^reloaded: generation 2 is serving$/)
   t.equal(await it.ask(), 'two')
   for (const [wrong, reason] of [
     [
@@ -60,7 +62,7 @@ test('a file in the working directory says what to serve; HUP reads it anew, and
     ],
     [
       { name: 'shop' },
-      'a reload cannot change name, from "none" to "shop": that takes a restart or an upgrade',
+      'a reload cannot change name, from "none" to "shop": that requires a restart or an upgrade',
     ],
   ] as const) {
     configure(wrong)
@@ -91,7 +93,7 @@ test('a pid file and a socket survive a sudden death, keep a second server out, 
     t,
     config,
     2,
-    `pidFile ${pidFile} is held by a running server, whose pid is ${first.pid}`,
+    `pidFile ${pidFile} is locked by a running server, whose pid is ${first.pid}`,
   )
   await signal(first.pid, 'SIGKILL')
   t.equal(await first.end(t), 'SIGKILL')
@@ -135,12 +137,12 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
   const before = readdirSync(cwd)
   const check = run(['--check', '--listen', addresses[0]])
   t.equal(await check.end(t), 0)
-  t.equal(check.stdout, 'configuration and handler are fine\n')
+  t.equal(check.stdout, 'configuration and handler are valid\n')
   const sentence =
-    /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: of \d+ MB other processes use \d+ MB, and a kid may need \d+ MB$/
+    /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: of \d+ MB of \d+ MB, and each kid may need \d+ MB$/
   const [fitting = '', ...heaps] = check.stderr.trimEnd().split('\n')
   t.match(fitting, process.platform === 'linux' ? sentence : /^$/)
-  t.ok(heaps.every((line) => line.startsWith('the heap of each')))
+  t.ok(heaps.every((line) => line.startsWith('the heaps of')))
   t.strictSame(readdirSync(cwd), before)
 
   renameSync(at('log'), at('log.1'))
@@ -239,12 +241,12 @@ test('--print-config shows what is in force and where it comes from', async (t) 
 
 test('--check warns if V8 may let the heaps of kids outgrow the memory', async (t) => {
   const { run } = place(t)
-  const heaps = /^the heap of each of 900 kids may grow to \d+ MB, and memory has \d+ MB: /m
+  const heaps = /^the heaps of 900 kids may each grow to \d+ MB, but total memory is \d+ MB: /m
   // No machine has less for so many.
   const larger = ['--node-args', '--max-old-space-size=999']
   for (const [flags, warning] of [
     [[], heaps],
-    [larger, / may grow to 1\d\d\d MB, /],
+    [larger, / may each grow to 1\d\d\d MB, /],
   ] as const) {
     const it = run(['--check', '--kids', '900', ...flags])
     t.equal(await it.end(t), 0)

@@ -23,7 +23,10 @@ test("the only server is refused in another project's directory, unless it is na
   for (const command of [['stop'], ['ctl', 'kill', '1']]) {
     const refused = new Run(t, command, blog)
     t.equal(await refused.end(t), 3)
-    t.match(refused.stderr, /^preforkd: no server of .*blog was found: the server shop belongs to /)
+    t.match(
+      refused.stderr,
+      /^preforkd: no server for .*blog was found: the server shop belongs to /,
+    )
   }
   t.equal(await shop.ask(), 'shop')
   t.match(await printed(t, ['status'], blog), /^server +shop/)

@@ -51,11 +51,11 @@ function place(t: Test): string {
 type Sentences = Readonly<Record<string, string | RegExp>>
 
 const usage: Sentences = {
-  '': /^what is to be served\? Type `preforkd server\.js` for a program that listens, or /,
-  '--kid 4 server.js': '--kid is for a command that is a kid itself, did you mean --kids 4?',
-  '--listen off --handler ./good.mjs': /listen off is for app/,
-  '--config ./loop.mjs':
-    'configuration file ./loop.mjs is a symbolic link that leads back to itself',
+  '': /^nothing to serve: run `preforkd server\.js` for an app that calls listen\(\), or /,
+  '--kid 4 server.js':
+    '--kid takes a command that implements the kid protocol, did you mean --kids 4?',
+  '--listen off --handler ./good.mjs': /listen off requires app/,
+  '--config ./loop.mjs': 'configuration file ./loop.mjs is a symbolic link loop',
   '--handler ./good.mjs --log-file ./to-good.mjs':
     'logFile ./to-good.mjs cannot be used: it is a symbolic link',
   '--handler ./good.mjs --pid-file ./no/p':
@@ -66,18 +66,18 @@ const usage: Sentences = {
 const handlers: Sentences = {
   './nowhere.js': 'handler ./nowhere.js does not exist',
   './empty': 'handler ./empty is a directory',
-  './loop.mjs': 'handler ./loop.mjs is a symbolic link that leads back to itself',
-  './throws.mjs': 'handler ./throws.mjs does not load: Error: I throw',
-  './lacks.mjs': / does not load: .*lacks\.mjs:1 imports .*\/nowhere\.js, which does not exist$/,
+  './loop.mjs': 'handler ./loop.mjs is a symbolic link loop',
+  './throws.mjs': 'handler ./throws.mjs failed to load: Error: I throw',
+  './lacks.mjs': / failed to load: .*lacks\.mjs:1 imports .*\/nowhere\.js, which does not exist$/,
   './named.mjs': 'handler ./named.mjs has no default export; it exports handle',
   './text.mjs': / has a default export that is not a function: string$/,
   './listens.cjs':
-    / exports nothing; if it is a program that calls listen\(\), start it without --handler$/,
+    / exports nothing; if it is an app that calls listen\(\), start it without --handler$/,
   './express.mjs': 'handler ./express.mjs exports an HTTP app, which needs --protocol http',
   './setup.mjs': /exports setup, but it is not a function: number$/,
   './base.mjs': 'setup failed: Error: no base',
   './exits.mjs': /: kid \d ended with exit code 0 before it was up, and said nothing$/,
-  './form/m.js': /m\.js is an ES module, but .*: call it \.mjs, or /,
+  './form/m.js': /m\.js is an ES module, but .*: rename it to \.mjs, or /,
   './good.mjs --node-args=--no-such-flag': /: .*bad option: --no-such-flag$/,
 }
 
@@ -85,9 +85,9 @@ const tsx = fileURLToPath(new URL('../../node_modules/.bin/tsx', import.meta.url
 
 const noPrograms: Sentences = {
   './gone.js': './gone.js does not exist',
-  './empty': './empty is a directory without a program',
-  './loop.mjs': './loop.mjs is a symbolic link that leads back to itself',
-  [`${tsx} ./never.cjs`]: `${tsx} runs programs in another process, where preforkd cannot serve them: use preforkd --import=tsx server.ts`,
+  './empty': './empty is a directory without an entry point',
+  './loop.mjs': './loop.mjs is a symbolic link loop',
+  [`${tsx} ./never.cjs`]: `${tsx} runs scripts in a child process, where preforkd cannot serve them: use preforkd --import=tsx server.ts`,
 }
 
 const mistake: Sentences = {
@@ -98,13 +98,13 @@ const mistake: Sentences = {
 const programs: Sentences = {
   './late.cjs': './late.cjs has failed: Error: no base, at ./late.cjs:2',
   './ends.mjs':
-    './ends.mjs has ended without calling listen(), and exports neither an app nor a function',
+    './ends.mjs exited without calling listen(), and exports neither an app nor a function',
   './package.mjs':
-    './package.mjs does not load: ./package.mjs:1 imports not-there, which is not installed: run npm install',
-  './file.cjs': './file.cjs does not load: ./file.cjs:1 imports ./not-there, which does not exist',
-  './form/m.js': /m\.js is an ES module, but .*: call it \.mjs, or /,
+    './package.mjs failed to load: ./package.mjs:1 imports not-there, which is not installed: run npm install',
+  './file.cjs': './file.cjs failed to load: ./file.cjs:1 imports ./not-there, which does not exist',
+  './form/m.js': /m\.js is an ES module, but .*: rename it to \.mjs, or /,
   '--ready-timeout 500ms ./never.cjs':
-    'kid 1 was not up within readyTimeout (500 ms); ./never.cjs has not called listen(), or is still busy',
+    'kid 1 did not start within readyTimeout (500 ms); ./never.cjs has not called listen(), or is still busy',
   './unbuilt': /unbuilt cannot be run: .*\/dist\/server\.js/,
 }
 
@@ -112,7 +112,7 @@ test('--check refuses what cannot be served, in the words and with the exit code
   const at = `${place(t)}/`
   // Later ones read it.
   const noTypes = !('typescript' in process.features)
-  const typed = { './form/m.ts': /reads no TypeScript: take 22\.18 or later, or install tsx/ }
+  const typed = { './form/m.ts': /cannot run TypeScript: use 22\.18 or later, or install tsx/ }
   const isThere = (text: string) => text.replaceAll(/(?<![.\w])\.\/(?!not-there)/g, at)
   const refuses = async (code: number, sentences: Sentences, before: readonly string[] = []) => {
     for (const [words, sentence] of Object.entries(sentences)) {
@@ -149,7 +149,7 @@ test('a command that is refused says one line', async (t) => {
   )
   const before = readdirSync(at)
   const broken = ['--handler', join(at, 'syntax.mjs'), '--listen', `unix:${at}/s`]
-  await refused(t, broken, 3, /does not load: SyntaxError: /)
+  await refused(t, broken, 3, /failed to load: SyntaxError: /)
   const second = ['--listen', `unix:${at}/s`, '--listen', '192.0.2.1:0']
   await refused(t, [...good, ...second], 4, /^cannot listen on 192\.0\.2\.1:0: this machine has no/)
   t.strictSame(readdirSync(at), before)
@@ -164,14 +164,14 @@ test('a command that is refused says one line', async (t) => {
   t.comment('a port that another preforkd has')
   const run = await serve(t, good)
   const [taken = ''] = (await run.ready()).addresses
-  const its = `: another preforkd already listens there, pid ${run.pid}; type \`preforkd stop\``
+  const its = `: another preforkd already listens there, pid ${run.pid}; run \`preforkd stop\``
   await refused(t, [...good, '--listen', taken], 4, new RegExp(`^cannot listen on ${taken}${its}`))
   await run.stop(t)
 })
 
 test('a handler whose setup never finishes lets no kid start', async (t) => {
   const args = ['--handler', fixture('handlers/setup-hangs.js'), '--ready-timeout', '700ms']
-  const late = /: kid \d was not up within readyTimeout \(700 ms\); its setup may never finish$/
+  const late = /: kid \d did not start within readyTimeout \(700 ms\); its setup may never finish$/
   await refused(t, [...args, ...anyPort, '--kids', '2'], 3, late)
 })
 
@@ -181,7 +181,7 @@ test('if the working directory has gone, the command says so', async (t) => {
   const flags = ['-c', 'rmdir "$1" && shift && exec "$@"', 'sh', cwd, process.execPath]
   const run = new Run(t, ['--check', '--handler', './h.js'], { cwd, node: 'sh', flags })
   t.equal(await run.end(t), 2)
-  t.equal(run.stderr, 'preforkd: the working directory has gone; change to one that exists\n')
+  t.equal(run.stderr, 'preforkd: the working directory no longer exists; change to one that does\n')
 })
 
 test('what another user may not do is refused', { skip: noOtherUser }, async (t) => {
@@ -199,7 +199,7 @@ test('what another user may not do is refused', { skip: noOtherUser }, async (t)
     [
       ['--handler', pid, '--listen', '127.0.0.1:81'],
       4,
-      /^cannot listen on 127\.0\.0\.1:81: ports as low as 81 are reserved/,
+      /^cannot listen on 127\.0\.0\.1:81: port 81 is privileged/,
     ],
   ] as const) {
     const run = new Run(t, ['--control', 'off', ...args], { uid: 65_534 })

@@ -35,7 +35,7 @@ test('reload refuses a release that answers 500, with the evidence; --force depl
   t.equal(await reload.end(t), 1)
   t.match(
     reload.stderr,
-    /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; generation 1 goes on/,
+    /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; generation 1 keeps serving/,
   )
   t.same(await traffic.next(), ['one'])
   t.match(await site.status(), { release: { rejected: true }, counters: { lost: 0 } })
@@ -105,7 +105,7 @@ test("a failed check with reloadStep 'all' rolls back where that is possible", a
     ['one', 'bad', 'one'],
     'the releases never serve together',
   )
-  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has been restored already$/)
+  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has already been restored$/)
   t.same(await traffic.next(), ['one'])
   site.link('two', good('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
@@ -130,7 +130,7 @@ test('rollback never returns to a release that has failed with reloadStep 0', as
   site.link('bad', bad)
   t.match(await site.ctl('reload'), /^1: reload failed/)
   t.match(await site.ctl('rollback'), /^rolled back to .*one;/)
-  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has been restored already$/)
+  t.match(await site.ctl('rollback'), /^1: cannot roll back: .*one has already been restored$/)
   t.same(await traffic.next(), ['one'])
   await stop()
 })

@@ -80,7 +80,7 @@ test('rollback during a reload that then fails does not go back two releases', a
     'server.js': `setInterval(() => require('node:fs').existsSync(__dirname + '/fail') && process.exit(1), 10)`,
   })
   const reload = site.ctl('reload')
-  await run.logged(/^reloads: generation 3 starts/)
+  await run.logged(/^reloads: starting generation 3/)
   const rollback = site.ctl('rollback')
   await run.logged(/^steered: \/rollback/)
   site.write('three', { fail: '' })

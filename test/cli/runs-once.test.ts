@@ -53,7 +53,7 @@ test('without reloadStep the error of a reload names it', async (t) => {
   server.signal('SIGHUP')
   t.match(
     await server.said(/^reload failed: /),
-    /is locked by process .*; if the app can run only once, set reloadStep to 0.*; generation 1 goes on$/,
+    /is locked by process .*; if the app must run as a single instance, set reloadStep to 0.*; generation 1 keeps serving$/,
   )
   await server.end(t)
 })
@@ -65,10 +65,10 @@ test('if the new code is broken, the log says that nobody serves, and clients wa
   server.signal('SIGHUP')
   t.match(
     await server.said(/^reload failed: /),
-    /I am broken.*; nobody serves now, and clients wait: the parent tries again every second$/,
+    /I am broken.*; no kid is serving, and clients are waiting: the parent retries every second$/,
   )
   const waits = server.ask()
-  await server.said(/^kids die before they are up: no further spawn for 1 s$/, 2)
+  await server.said(/^kids die before they are up: pausing spawns for 1 s$/, 2)
   deploy.write(locks('two'))
   t.match(await waits, /^two /)
   t.same(server.lines(/^overload/), [])
@@ -94,7 +94,7 @@ test('an upgrade that fails after the kids have left starts them again', async (
   await server.clients.more(10)
   deploy.write(breaksOnce)
   server.signal('SIGUSR2')
-  t.match(await server.said(/^upgrade failed: /), /I am broken.*; this parent goes on$/)
+  t.match(await server.said(/^upgrade failed: /), /I am broken.*; this parent keeps serving$/)
   await server.said(/^reloaded: /)
   await server.clients.more(10)
   await server.end(t)

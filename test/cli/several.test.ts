@@ -69,7 +69,7 @@ test('each server lives for itself, and the end is the end of all', async (t) =>
   t.match(await ask(run, 'new'), /^\d+\n$/, 'a reload starts what is new')
   t.match(await ask(run, 'bad'), /^\d+\n$/, 'and what was bad')
   await until(() => run.log.some((line) => line.name === 'api' && line.msg === 'stopped'), 'a stop')
-  await run.logged(/^reloaded: generation 2 serves$/)
+  await run.logged(/^reloaded: generation 2 is serving$/)
 
   process.kill(parents(run, 'new')[0]?.pid as number, 'SIGTERM')
   await run.logged(/^new was stopped$/)
@@ -166,18 +166,18 @@ test('one of several can be chosen, checked and shown', async (t) => {
   write([server('a'), server('b', { handler: '/nowhere.js' })])
   const check = new Run(t, [...flags, '--check'])
   t.equal(await check.end(t), 3)
-  t.match(check.stdout, /^a:\nconfiguration and handler are fine\n(memory .*\n)?b:\n$/)
+  t.match(check.stdout, /^a:\nconfiguration and handler are valid\n(memory .*\n)?b:\n$/)
   t.match(check.stderr, /^preforkd: b: no kid can start: handler \/nowhere\.js does not exist$/m)
 
   const one = new Run(t, [...flags, '--only', 'a', '--slots', '2', '--print-config'])
   t.equal(await one.end(t), 0)
   t.match(one.stdout, /\nslots +2 +flag\n.*\nname +"a" +file\n/s)
 
-  const which = 'say with --only which one, a or b'
-  const slots = `--slots is for one server, and ${file} has several: ${which}`
+  const which = 'choose one with --only, a or b'
+  const slots = `--slots applies to one server, but ${file} defines several: ${which}`
   await checkRefuses(t, [...flags, '--slots', '2'], 2, slots)
   await checkRefuses(t, [...flags, '--only', 'c'], 2, `${file} has no server "c", only a, b`)
   write([server('a'), server('a')])
-  const twice = `configuration file ${file} has two servers with the name "a"`
+  const twice = `configuration file ${file} has two servers named "a"`
   await checkRefuses(t, flags, 2, twice)
 })

@@ -24,7 +24,7 @@ test('what is asked for while the configuration is read is done when the server 
   for (const name of ['SIGUSR1', 'SIGHUP', 'SIGTTIN'] as const) server.signal(name, server.run.pid)
   deploy.write('', 'go')
   // Each thread may take a signal, so they come in any order.
-  await server.said(/^reloaded: generation 2 serves/)
+  await server.said(/^reloaded: generation 2 is serving/)
   await server.said(/^resized: at most 2 kids/)
   t.notMatch(server.run.stderr, /Debugger/)
   t.match(await server.ask(), /^one /)

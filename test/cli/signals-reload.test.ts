@@ -10,12 +10,12 @@ const broken: readonly [name: string, text: string, reason: RegExp][] = [
   [
     'handler.mjs',
     "throw new Error('I am broken')\n",
-    /^reload failed: .*I am broken.*; generation \d goes on$/,
+    /^reload failed: .*I am broken.*; generation \d keeps serving$/,
   ],
   [
     'handler.mjs',
     'export const setup = () => new Promise(() => setInterval(() => {}, 1e9))\nexport default () => {}\n',
-    /^reload failed: .*not up within readyTimeout.*; generation \d goes on$/,
+    /^reload failed: .*did not start within readyTimeout.*; generation \d keeps serving$/,
   ],
   [
     'preforkd.config.mjs',
@@ -25,7 +25,7 @@ const broken: readonly [name: string, text: string, reason: RegExp][] = [
   [
     'preforkd.config.mjs',
     'export default {\n',
-    /^no reload: configuration file .* does not load: SyntaxError/,
+    /^no reload: configuration file .* failed to load: SyntaxError/,
   ],
 ]
 
@@ -52,7 +52,7 @@ test('HUP serves the new handler, a broken deploy leaves the old kids serving, a
     deploy.write(version(serves))
     deploy.write(configured, 'preforkd.config.mjs')
     server.signal('SIGHUP')
-    await server.said(/^reloaded: generation \d serves$/, ++reloads)
+    await server.said(/^reloaded: generation \d is serving$/, ++reloads)
     await server.serves(serves)
     await server.haveKids(2)
     t.notOk(

@@ -49,7 +49,7 @@ test('USR2 has a new parent take over, or the old one go on, and no client fails
     const old = server.parent
     deploy.write(remembers(name))
     server.signal('SIGUSR2')
-    await server.said(/^upgrade: starts a new parent/, upgrades + 1)
+    await server.said(/^upgrade: starting a new parent/, upgrades + 1)
     // The same upgrade.
     server.signal('SIGUSR2')
     await server.said(/^ready: 2 kids/, upgrades + 2)
@@ -61,16 +61,16 @@ test('USR2 has a new parent take over, or the old one go on, and no client fails
   }
   await until(() => server.run.process.exitCode !== null, 'its exit code')
   t.equal(server.run.process.exitCode, 0, 'the first parent has ended well')
-  t.equal(server.lines(/^upgrade: starts/).length, 2)
+  t.equal(server.lines(/^upgrade: starting/).length, 2)
 
   const { parent } = server
   const kids = server.kids.sort()
   const broken = "throw new Error('I am broken')\n"
   for (const [failures, [text, signal, reason]] of (
     [
-      [broken, undefined, /exit code 3 before it was up: no kid can start: .*; this parent goes/],
+      [broken, undefined, /exit code 3 before it was up: no kid can start: .*; this parent keeps/],
       [remembers('four'), 'SIGKILL', /ended by SIGKILL before it was up/],
-      [remembers('four'), 'SIGSTOP', /was not up within 9000 ms; this parent goes on/],
+      [remembers('four'), 'SIGSTOP', /did not start within 9000 ms; this parent keeps serving/],
     ] as const
   ).entries()) {
     deploy.write(text)
@@ -99,7 +99,7 @@ for (const name of ['SIGTERM', 'SIGINT'] as const) {
     const server = new Signalled(t, flags(deploy))
     await server.said(/^ready: 2 kids/)
     server.signal('SIGUSR2')
-    await server.said(/^upgrade: starts/)
+    await server.said(/^upgrade: starting/)
     server.signal(name)
     t.equal(await server.run.end(t), 0)
     t.notOk(existsSync(deploy.path('pid')))

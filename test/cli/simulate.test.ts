@@ -27,10 +27,10 @@ test('the smallest pool for a target is named, with its memory', async (t) => {
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
   const found = await printed(t, ['simulate', ...load, ...target, '--memory', '60MB'], { cwd })
-  const [, kids = ''] = /^(\d+) kids are enough; they need \d+MB$/m.exec(found) ?? []
+  const [, kids = ''] = /^(\d+) kids are enough; their memory use is \d+MB$/m.exec(found) ?? []
   t.ok(Number(kids) > 2 && Number(kids) < 9, found)
   const filed = await printed(t, ['simulate', ...load, ...target, '--config', 'c.json'], { cwd })
-  t.match(filed, /^2 kids are enough; without --memory nobody knows what they need$/m)
+  t.match(filed, /^2 kids are enough; pass --memory to estimate their memory use$/m)
   const busy = ['--rate', '900/s', '--service', '3ms cpu', '--cores', '2', '--clients', '2000']
   const never = new Run(t, ['simulate', ...busy, '--target', 'p99 wait < 5ms'], { cwd })
   t.equal(await never.end(t), 1)
@@ -39,22 +39,19 @@ test('the smallest pool for a target is named, with its memory', async (t) => {
 
 test('what cannot be simulated is refused in one sentence', async (t) => {
   for (const [argv, sentence] of [
-    [
-      [],
-      "simulate must know the load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE",
-    ],
-    [[...load, '--from', 'x'], '--from and --rate contradict each other: the file says who comes'],
+    [[], "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE"],
+    [[...load, '--from', 'x'], '--from and --rate cannot be combined: the file defines the load'],
     [
       [...load, '--compare', 'kidz=1'],
-      '--compare must be like kids=4,8, and there is no kidz, did you mean kids?',
+      '--compare must look like kids=4,8, but there is no option kidz, did you mean kids?',
     ],
     [
       [...load, '--compare', 'kids=1', '--kids', '2'],
-      '--kids and --compare kids=1 contradict each other',
+      '--kids and --compare kids=1 cannot be combined',
     ],
     [
       [...load, '--target', 'p99 wait < 5ms', '--kids', '2'],
-      '--target and --kids contradict each other: it finds how many kids there must be',
+      '--target and --kids cannot be combined: --target determines the number of kids',
     ],
     [[...load, '--cores', '0'], '--cores must be a whole number from 1 to 1024, not "0"'],
   ] as const) {

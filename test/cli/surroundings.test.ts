@@ -23,7 +23,7 @@ test('with too few descriptors, one sentence says what to raise', async (t) => {
     const { status, stderr, stdout } = await inShell(t, `ulimit -n ${limit}; preforkd ${call}`)
     t.equal(
       stderr,
-      `preforkd: the start of a server failed with EMFILE (this process may open only ${limit} files, and needs 36 or more; raise the limit: ulimit -n, or LimitNOFILE= of systemd)\n`,
+      `preforkd: starting a server failed with EMFILE (this process may open only ${limit} files, but needs at least 36; raise the limit with ulimit -n, or LimitNOFILE= in systemd)\n`,
     )
     t.equal(status, 1)
     t.equal(stdout, '')
@@ -33,7 +33,7 @@ test('with too few descriptors, one sentence says what to raise', async (t) => {
     t,
     `ulimit -n 20; preforkd ctl --control '${socket}' status`,
   )
-  t.match(stderr, /^preforkd: the start of preforkd ctl failed with EMFILE .*raise the limit.*\n$/)
+  t.match(stderr, /^preforkd: starting preforkd ctl failed with EMFILE .*raise the limit.*\n$/)
   t.equal(status, 1)
   const enough = await inShell(t, `ulimit -n 36; preforkd --check --handler '${handler}'`)
   t.equal(enough.status, 0, enough.stderr)
@@ -44,7 +44,7 @@ test('--check says where it cannot make its socket', async (t) => {
   const { status, stderr } = await inShell(t, `preforkd --check --handler '${handler}'`, { TMPDIR })
   t.equal(
     stderr,
-    `preforkd: --check can make no socket in ${TMPDIR} (ENOENT): set TMPDIR to a directory where you may write\n`,
+    `preforkd: --check cannot create a socket in ${TMPDIR} (ENOENT): set TMPDIR to a writable directory\n`,
   )
   t.equal(status, 2)
 })
@@ -54,7 +54,7 @@ test('if the disk is full that standard output goes to, the command says so', {
 }, async (t) => {
   for (const call of ['--help', `--print-config --handler '${handler}'`]) {
     const { status, stderr } = await inShell(t, `preforkd ${call} >/dev/full`)
-    t.match(stderr, /^preforkd: standard output was not written: ENOSPC.*\n$/)
+    t.match(stderr, /^preforkd: cannot write to standard output: ENOSPC.*\n$/)
     t.equal(status, 1)
   }
   t.strictSame((await inShell(t, 'preforkd --help >&-')).stderr, '', 'nobody misses what is closed')

@@ -86,14 +86,14 @@ t.test('with 400 kids in trouble, what matters is on a small screen', async (t) 
       draw(scene, view, { columns, rows: 24, colour }).join('\n')
     const plain = text(firstView, false)
     t.match(plain, /^preforkd shop {2}overloaded /)
-    for (const fact of ['p99 2.3 s', '8.3% errors', /12\d waiting/, '21 late', '7 lost']) {
+    for (const fact of ['p99 2.3 s', '8.3% errors', /12\d waiting/, '21 blocked', '7 lost']) {
       t.match(plain, fact)
     }
     t.match(plain, /\n##!\+#+x#+/, 'a sign for each kid')
     t.match(text({ ...firstView, chosen: 440 }, false), /\n> ?440 /, 'the chosen kid is in view')
     t.match(text({ ...firstView, showsHelp: true }, false), /\nEscape closes this help$/)
     const coloured = text(firstView, true)
-    for (const fact of ['355 busy', '21 late', '7 lost', '8.3% errors (5xx)']) {
+    for (const fact of ['355 busy', '21 blocked', '7 lost', '8.3% errors (5xx)']) {
       // biome-ignore lint/suspicious/noControlCharactersInRegex: those of colours
       t.match(coloured.split(fact)[0], /\x1b\[[\d;]*38;5;\d+m$/, `${fact} has a colour`)
     }
@@ -115,7 +115,7 @@ t.test('keys choose, sort, ask before a kill, and steer', async (t) => {
   }
   t.equal(after(firstView, 'down', 'down').view.chosen, 2)
   t.equal(after(firstView, 'up', 'down', 'down').view.chosen, 3)
-  t.match(after(firstView, 'k').view.message, /choose a kid first/)
+  t.match(after(firstView, 'k').view.message, /select a kid first/)
   t.equal(after(firstView, 'k', 'down').view.message, '')
   const asked = after(firstView, 'down', 'k')
   t.match(asked.view.question?.text, /^kill kid 1 /)
@@ -167,15 +167,15 @@ t.test('numbers are short', async (t) => {
 t.test('a kid that is blocked says since when', async (t) => {
   const more = { connections: [], detachedConnections: [], ownMemory: 0, messages: undefined }
   const text = (changes: Partial<KidReport>) => kidText({ ...kid(1, changes), ...more }, now)
-  t.match(text({ state: 'late', blockedSince: now - 12_000 }), /has not turned for 12s\n$/)
+  t.match(text({ state: 'late', blockedSince: now - 12_000 }), /has been blocked for 12s\n$/)
   t.notMatch(text({}), 'event loop')
 })
 
 t.test('what is wrong stands in the first line', async (t) => {
   for (const [scene, wrong, where] of [
-    ['errors', 'Requests fail: POST /orders/*/pay', '502 POST /orders/*/pay, 840 in 14m'],
-    ['machine', 'The machine is too busy', 'other programs have the 4 processors'],
-    ['trouble', 'overloaded', 'every slot is taken'],
+    ['errors', 'Requests are failing: POST /orders/*/pay', '502 POST /orders/*/pay, 840 in 14m'],
+    ['machine', 'The machine is too busy', 'other programs are using the 4 CPU cores'],
+    ['trouble', 'overloaded', 'all slots are in use'],
     ['busy', 'running', '2.3 s GET /report'],
   ] as const) {
     const made = new MadeServer({ scene, kids: 8, requests: true })

@@ -18,7 +18,7 @@ test('each option stands before another as its place for a value says', async (t
       if (placeholder === 'on|off' || flag === '--watch')
         t.strictSame(given(), [`${flag}=on`, ...after])
       else if (placeholder.startsWith('[')) t.strictSame(given(), [flag, ...after])
-      else t.throws(given, { message: `${flag} must have a value` })
+      else t.throws(given, { message: `${flag} requires a value` })
     }
   }
 })
@@ -32,7 +32,7 @@ test('words of other process managers have the meaning that they have there', as
     ['monit', 'top'],
     ['start server.js --a', 'server.js --a'],
     ['help', '--help'],
-    ['help reload', 'ctl --help'],
+    ['help reload', 'ctl reload --help'],
     ['--blocking server.js --blocking', '--blocking=on server.js --blocking'],
     ['--blocking off server.js', '--blocking off server.js'],
     ['--inspect-kids --blocking server.js', '--inspect-kids --blocking=on server.js'],
@@ -52,7 +52,10 @@ test('words of other process managers have the meaning that they have there', as
     'server.js',
   ])
   t.throws(() => putRight(['logs'], cwd), /there is no command "logs"/)
-  t.throws(() => putRight(['relaod'], cwd), /no command relaod, did you mean reload\?/)
+  t.throws(
+    () => putRight(['relaod'], cwd),
+    /no such file or command: relaod, did you mean reload\?/,
+  )
 })
 
 for (const word of ['rollback', 'promote']) {
@@ -114,10 +117,10 @@ test('flags of Node.js are for the kids, and take the next word only if Node.js 
     t.strictSame(putRight(typed.split(' '), cwd), meant, typed)
     t.strictSame(putRight(meant, cwd), meant, 'the servers of one file are started with it again')
   }
-  t.throws(() => putRight(['--import'], cwd), { message: '--import must have a value' })
-  t.throws(() => putRight(['-r', '--kids', '2'], cwd), { message: '-r must have a value' })
+  t.throws(() => putRight(['--import'], cwd), { message: '--import requires a value' })
+  t.throws(() => putRight(['-r', '--kids', '2'], cwd), { message: '-r requires a value' })
   t.throws(() => putRight(['--max-old-space-size', '99', 'c.js'], cwd), {
-    message: '--max-old-space-size must have a value behind =: --max-old-space-size=VALUE',
+    message: '--max-old-space-size requires a value after =: --max-old-space-size=VALUE',
   })
   t.strictSame(putRight(['--no-such=1', 'c.js'], cwd), ['--no-such=1', 'c.js'])
 })

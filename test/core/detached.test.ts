@@ -16,11 +16,11 @@ function detached(changes: ConstructorParameters<typeof Scene>[0] = {}): Scene {
 }
 
 for (const [line, detail] of [
-  ['detach 9 1', 'said detached of order 9, of which it holds nothing'],
-  ['detach 1 1', 'said detached of order 1, of which it holds nothing'],
-  ['ended 2', 'said 2 ended, of 1 that it had detached'],
-  ['detached 1 chat', 'said detached without having been asked'],
-  ['reported 1', 'said reported without having been asked'],
+  ['detach 9 1', 'reported detached for order 9, but holds no connection from it'],
+  ['detach 1 1', 'reported detached for order 1, but holds no connection from it'],
+  ['ended 2', 'reported 2 ended, but has only 1 detached'],
+  ['detached 1 chat', 'sent detached without a report request'],
+  ['reported 1', 'sent reported without a report request'],
 ] as const) {
   t.test(`${line} breaks the protocol`, async (t) => {
     const scene = detached()

@@ -99,7 +99,7 @@ t.test('after hangTimeout it is killed, whether or not anybody waits', async (t)
   stage.seconds(3)
   t.strictSame(pinged(stage.seconds(1, 2)), [1, 2])
   t.strictSame(killed(stage.seconds(4, 2)), [])
-  const detail = 'its event loop has not turned for 5000 ms'
+  const detail = 'its event loop was blocked for 5000 ms'
   t.match(ofType(stage.seconds(1, 2), 'kill'), [{ kid: 2, reason: 'hangs', detail }])
 })
 

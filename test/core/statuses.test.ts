@@ -133,15 +133,15 @@ for (const row of rows) {
 }
 
 const details: [string, string, string][] = [
-  ['pending', 'done 1 1', 'said done before idle'],
-  ['idle', 'idle 3', 'said idle twice'],
-  ['idle', 'accepted 2 1', 'answered order 2, but none is out'],
+  ['pending', 'done 1 1', 'sent done before idle'],
+  ['idle', 'idle 3', 'sent idle twice'],
+  ['idle', 'accepted 2 1', 'answered order 2, but no order is open'],
   ['ordered', 'accepted 1 1', 'answered order 1 instead of 2'],
-  ['ordered', 'accepted 2 5', 'said it accepted 5 of the 1 it was ordered'],
-  ['ordered', 'done 2 1', 'said done of order 2, of which it holds nothing'],
-  ['idle', 'done 1 3', 'said 3 done of order 1, of which it holds 2'],
-  ['idle', 'label 7 x', 'labelled order 7, of which it holds nothing'],
-  ['idle', 'hello', '"hello" is not a line of the protocol'],
+  ['ordered', 'accepted 2 5', 'reported 5 accepted, but the order was for 1'],
+  ['ordered', 'done 2 1', 'reported done for order 2, but holds no connection from it'],
+  ['idle', 'done 1 3', 'reported 3 done for order 1, but holds only 2'],
+  ['idle', 'label 7 x', 'sent a label for order 7, but holds no connection from it'],
+  ['idle', 'hello', '"hello" is not a valid protocol line'],
 ]
 for (const [state, line, detail] of details) {
   t.test(`of "${line}" when ${state} the log says: ${detail}`, async (t) => {
@@ -165,7 +165,7 @@ for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '
 t.test('leaving may be said once', async (t) => {
   const scene = holding()
   t.strictSame(scene.says(1, 'leaving tired'), [{ type: 'leaving', kid: 1, reason: 'tired' }])
-  t.match(scene.says(1, 'leaving tired'), [{ type: 'kill', detail: 'said leaving twice' }])
+  t.match(scene.says(1, 'leaving tired'), [{ type: 'kill', detail: 'sent leaving twice' }])
 })
 
 t.test('a kid that was told to leave may still say that it leaves', async (t) => {

@@ -43,7 +43,7 @@ t.test('a kid that is killed in a stop is told of with the time that it had', as
     scene.answers(1, 1)
     scene.stop(graceful)
     const kill = [...scene.pass(time), ...scene.turn()].find(({ type }) => type === 'kill')
-    t.match(kill, { detail: `was to leave and had not after ${time} ms` })
+    t.match(kill, { detail: `did not exit within ${(time / 1_000).toFixed(1)} s` })
   }
 })
 

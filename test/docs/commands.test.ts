@@ -19,7 +19,7 @@ const notRun: readonly [beginning: RegExp, why: string][] = [
     /^(# configuration file|# HELP|kids cannot|killed kid|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
     'this is printed',
   ],
-  [/^(src\/|cli)$/, 'a picture of the source'],
+  [/^(src\/|cli)$/, 'a picture for the source'],
   [
     /^(FROM|containers:|\[\w+\]$|\/var\/log|upstream|backend|8000 stream|readinessProbe)/,
     'of another program',

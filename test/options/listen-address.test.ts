@@ -92,13 +92,13 @@ const bad: Readonly<Record<string, readonly string[]>> = {
     'unix:/x/',
     'unix:/x\0',
   ],
-  'have nothing but mode=0660, user=NAME and group=NAME after ?, joined by &': [
+  'have only mode=0660, user=NAME and group=NAME after ?, joined by &': [
     ...['unix:/x?', 'unix:/x?mode=', 'unix:/x?mode=0888', 'unix:/x?mode=1777', 'unix:/x?user='],
     ...['unix:/x?user=-me', 'unix:/x?user=a b', `unix:/x?user=${'x'.repeat(65)}`],
     ...['unix:/x?user=a&user=b', 'unix:/x?mode=0660&mode=0660', 'unix:/x?mode=0660&'],
     ...['unix:/x?owner=me'],
   ],
-  'have the number of a descriptor after fd:, from 0 to 1048575': [
+  'have a file descriptor number after fd:, from 0 to 1048575': [
     ...['fd:', 'fd:-1', 'fd:x', 'fd:3:localhost:8080', 'fd:///3', 'fd:1048576'],
     ...['fd:99999999999'],
   ],

@@ -188,8 +188,7 @@ const aDuration = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
 const aSize = 'a size with a unit, such as 300MB or 1GiB'
 const aKid = 'a command line, or a list of a program and its arguments'
 const anAddress = '8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
-const aVariable =
-  'must be a variable that an environment can hold, without = in its name and without NUL'
+const aVariable = 'must be a valid environment variable, without = in its name and without NUL'
 
 /** What an option must be, and values that are not so. The refusal quotes them. */
 const mustBe: readonly (readonly [option: string, expected: string, ...bad: unknown[]])[] = [
@@ -221,12 +220,12 @@ const mustBe: readonly (readonly [option: string, expected: string, ...bad: unkn
   ['maxRss', aSize, '', '300X', '-1GB', '1 GB more'],
   ['maxRss', `${aSize}, or off, or a number of bytes`, null],
   ['maxRss', 'at most 1000TB', '1001TB'],
-  ['user', 'the name or the number of a user', '', -1, '4294967295'],
-  ['group', 'the name or the number of a group', 'a b'],
-  ['umask', 'an octal text such as 027, or a number from 0 to 0o777', '089', 512],
+  ['user', 'the name or ID of a user', '', -1, '4294967295'],
+  ['group', 'the name or ID of a group', 'a b'],
+  ['umask', 'an octal string such as 027, or a number from 0 to 0o777', '089', 512],
   ['chdir', 'the path of a directory', ''],
   ['logFile', 'the path of a file, or -', 5],
-  ['accessLogExclude', 'paths of requests such as /healthz, without ?', 'healthz'],
+  ['accessLogExclude', 'request paths such as /healthz, without a query string', 'healthz'],
   ['pidFile', 'the path of a file', 'a\0'],
   ['pick', 'warm or fair', 'x'],
   ['logLevel', 'trace, debug, info, warn, error, fatal or silent', 'loud'],
@@ -240,10 +239,10 @@ const mustBe: readonly (readonly [option: string, expected: string, ...bad: unkn
   ['overloadReply', 'text', 5],
   [
     'name',
-    'from 1 to 32 letters, digits and signs, with no space at either end',
+    '1 to 32 printable characters, with no leading or trailing space',
     ...['', ' a', 'a ', ' ', 'a\nb', 'a\tb', 'a\u200b', 'x'.repeat(33), 5],
   ],
-  ['nodeArgs', 'a list of flags of Node.js', '--a'],
+  ['nodeArgs', 'a list of Node.js flags', '--a'],
   [
     'inspectKids',
     'on, off, a port from 1024 to 65535, or HOST:PORT with such a port',
@@ -265,16 +264,24 @@ t.test('a bad value is refused in a sentence naming option, expectation and valu
     }
   }
   for (const [nodeArgs, word, why] of [
-    [['--inspect=9229'], 0, 'all kids would use the same port, and inspectKids gives each its own'],
-    [['--enable-source-maps', '--watch-path', './src'], 1, 'kids are replaced by a reload'],
-    [['-e', '1'], 0, 'with this flag, Node.js does not run the kid'],
+    [
+      ['--inspect=9229'],
+      0,
+      'all kids would use the same port; use inspectKids to give each its own',
+    ],
+    [
+      ['--enable-source-maps', '--watch-path', './src'],
+      1,
+      'use the watch option of preforkd instead',
+    ],
+    [['-e', '1'], 0, 'with this flag, Node.js would not run the kid'],
     [['main.js'], 0, 'it is not a flag, so Node.js would run it instead of the kid'],
-    [['--import ./a.mjs'], 0, 'write a value as a word of its own, or after ='],
+    [['--import ./a.mjs'], 0, 'pass the value as a separate item, or after ='],
   ] as const) {
-    const sentence = `nodeArgs must have flags of Node.js for kids, not "${nodeArgs[word]}": ${why}`
+    const sentence = `nodeArgs must contain Node.js flags for kids, not "${nodeArgs[word]}": ${why}`
     isRefused(t, { nodeArgs }, sentence)
   }
-  const networks = 'must have addresses, networks such as 10.0.0.0/8, loopback or unix'
+  const networks = 'must contain only addresses, networks such as 10.0.0.0/8, loopback or unix'
   for (const [trustedProxies, bad] of [
     ['10.0.0.0/8, 10.0.0.0/33', '10.0.0.0/33'],
     [['localhost'], 'localhost'],
@@ -306,25 +313,25 @@ t.test('a bad value is refused in a sentence naming option, expectation and valu
       { overloadReply: 'ü'.repeat(2_049) },
       'overloadReply must be from 1 to 4096 bytes long, not 4098',
     ],
-    [{ nodeArgs: [5] }, 'nodeArgs.0 must be a flag of Node.js or its value, not 5'],
-    [{ nodeArgs: ['--a', ''] }, 'nodeArgs.1 must be a flag of Node.js or its value, not ""'],
+    [{ nodeArgs: [5] }, 'nodeArgs.0 must be a Node.js flag or its value, not 5'],
+    [{ nodeArgs: ['--a', ''] }, 'nodeArgs.1 must be a Node.js flag or its value, not ""'],
     [
       { inspectKids: 65_533, kids: 4 },
       'inspectKids (from port 65533) must leave a port for each of 4 kids: 65535 is the last',
     ],
     [{ log: {} }, 'log must be a pino logger, not an object'],
-    [{ env: [] }, 'env must be an object of texts, not an empty list'],
+    [{ env: [] }, 'env must be an object with string values, not an empty list'],
     [{ env: { A: 1 } }, 'env.A must be text, not 1'],
     [{ env: { 'A=': '' } }, `env.A= ${aVariable}`],
     [{ env: { A: '\0' } }, `env.A ${aVariable}`],
-    [{ handlr: 'h.js' }, 'there is no option "handlr", did you mean handler?'],
-    [{ 'max-kids': 1 }, 'there is no option "max-kids", did you mean maxKids?'],
-    [{ workers: 1 }, 'there is no option "workers"'],
+    [{ handlr: 'h.js' }, 'unknown option "handlr", did you mean handler?'],
+    [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
+    [{ workers: 1 }, 'unknown option "workers"'],
   ] as const) {
     isRefused(t, input, sentence)
   }
   for (const name of ['PREFORKD_KID', 'LISTEN_FDS']) {
-    const sentence = `env.${name} must be left to preforkd, which sets it for each kid`
+    const sentence = `env.${name} is reserved: preforkd sets it for each kid`
     isRefused(t, { env: { [name]: '1' } }, sentence)
   }
 })
@@ -341,89 +348,90 @@ t.test('hooks are taken over as they are, and only functions are any', async (t)
 
 /** Options that cannot go together, as a user gives them: which two, and why. */
 const contradictory: Readonly<Record<string, string>> = {
-  '': 'one of handler (a module that serves connections), app (a program that listens by itself), program (a command run for each), kid (a command that speaks the protocol) and server (a command that accepts by itself) must be given',
-  'handler=h kid=k': 'handler and kid contradict each other: each says what serves the connections',
+  '': 'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
+  'handler=h kid=k':
+    'handler and kid cannot be combined: only one of them can serve the connections',
   'program=cat server=s':
-    'program and server contradict each other: each says what serves the connections',
+    'program and server cannot be combined: only one of them can serve the connections',
   'program=cat protocol=http':
-    'protocol "http" and program contradict each other: only a handler module has a protocol',
+    'protocol "http" and program cannot be combined: only a handler module has a protocol',
   'kid=k proxyProtocol=required':
-    'proxyProtocol "required" and kid contradict each other: preforkd reads the header only for a handler module or an app',
+    'proxyProtocol "required" and kid cannot be combined: preforkd reads the header only for a handler module or an app',
   'handler=h listen=0.0.0.0:443?tls':
-    'listen "0.0.0.0:443?tls" must come with tlsCert: without a certificate, no client can speak TLS',
+    'listen "0.0.0.0:443?tls" requires tlsCert: TLS needs a certificate',
   'handler=h tlsCert=a.pem':
-    'tlsCert must come with an address like "0.0.0.0:443?tls" in listen: no client speaks TLS at the others',
+    'tlsCert requires an address like "0.0.0.0:443?tls" in listen: other addresses do not use TLS',
   'handler=h listen=443?tls tlsCert=a.pem tlsCert=b.pem tlsKey=a.key':
-    'tlsKey must have a file for each of tlsCert, 2 and not 1: each certificate has a key of its own',
+    'tlsKey must have one file per tlsCert, 2 instead of 1: each certificate needs its own key',
   'app=server.js listen=443?tls':
-    'listen "443?tls" and app contradict each other: the program encrypts by itself, as with https.createServer',
+    'listen "443?tls" and app cannot be combined: an app sets up TLS itself, for example with https.createServer',
   'app=server.js listen=443?tls tlsCert=a.pem':
-    'tlsCert and app contradict each other: the program encrypts by itself, as with https.createServer',
+    'tlsCert and app cannot be combined: an app sets up TLS itself, for example with https.createServer',
   'handler=h blocking=on listen=443?tls tlsCert=a.pem':
-    'tlsCert and blocking "on" contradict each other: Node.js encrypts by events',
+    'tlsCert and blocking "on" cannot be combined: TLS in Node.js needs the event loop',
   'handler=h blocking=on hangTimeout=1m':
-    'blocking "on" and hangTimeout contradict each other: the event loop stands still while such a handler serves, so set connectionTimeout',
+    'blocking "on" and hangTimeout cannot be combined: a blocking handler always blocks the event loop, so set connectionTimeout instead',
   'program=cat listen=443?tls tlsCert=a.pem':
-    'tlsCert and program contradict each other: preforkd encrypts only for a handler module',
+    'tlsCert and program cannot be combined: preforkd terminates TLS only for a handler module',
   'handler=h listen=443?tls tlsCert=a.pem tlsClients=ask':
-    'tlsClients must come with tlsCert and tlsCa: it must be known who signs the certificates of clients',
+    'tlsClients requires tlsCert and tlsCa: client certificates must be verified against a CA',
   'handler=h listen=443?tls tlsCert=a.pem tlsCa=ca.pem':
-    'tlsCa must come with tlsClients "ask" or "require": otherwise no client is asked for a certificate',
+    'tlsCa requires tlsClients "ask" or "require": otherwise no client is asked for a certificate',
   'program=cat firstByteTimeout=1s':
-    'firstByteTimeout and program contradict each other: it is for connections that a module or an app serves',
+    'firstByteTimeout and program cannot be combined: it applies only to connections served by a handler module or an app',
   'kid=k maxDetached=3':
-    'maxDetached and kid contradict each other: it is for connections that a module or an app serves',
+    'maxDetached and kid cannot be combined: it applies only to connections served by a handler module or an app',
   'kid=k nodeArgs=--enable-source-maps':
-    'nodeArgs and kid contradict each other: it is only for kids that preforkd runs with Node.js',
+    'nodeArgs and kid cannot be combined: it applies only to kids that preforkd runs with Node.js',
   'server=s nodeArgs=--enable-source-maps':
-    'nodeArgs and server contradict each other: it is only for kids that preforkd runs with Node.js',
+    'nodeArgs and server cannot be combined: it applies only to kids that preforkd runs with Node.js',
   'kid=k inspectKids=on':
-    'inspectKids and kid contradict each other: it is only for kids that preforkd runs with Node.js',
+    'inspectKids and kid cannot be combined: it applies only to kids that preforkd runs with Node.js',
   'handler=h requestTimeout=1s':
-    'requestTimeout must come with protocol "http" or "scgi": in a plain connection, preforkd cannot tell where a request begins',
+    'requestTimeout requires protocol "http" or "scgi": in a plain connection, preforkd cannot tell where a request begins',
   'handler=h keepAliveTimeout=1s protocol=scgi':
-    'keepAliveTimeout must come with protocol "http": only HTTP keeps a connection for the next request',
+    'keepAliveTimeout requires protocol "http": only HTTP has keep-alive connections',
   'handler=h accessLog=-':
-    'accessLog must come with protocol "http" or "scgi", or with app: plain connections have no requests',
-  'handler=h waitReady=on': 'waitReady must come with app: a handler module has setup for that',
+    'accessLog requires protocol "http" or "scgi", or app: plain connections have no requests',
+  'handler=h waitReady=on': 'waitReady requires app: a handler module uses setup instead',
   'handler=h warmupDelay=1s':
-    'warmupDelay must come with server: it is the time between the starts of two servers',
+    'warmupDelay requires server: it staggers the starts of external servers',
   'server=s slots=2':
-    'server and slots contradict each other: the parent sees nothing of the connections that a server accepts by itself',
+    'server and slots cannot be combined: the parent cannot see connections that a server accepts itself',
   'server=s maxKids=2':
-    'server and maxKids contradict each other: the parent does not know which kids are idle, so use kids, a fixed number',
+    'server and maxKids cannot be combined: the parent cannot tell which kids are idle, so set a fixed number with kids',
   'handler=h kids=4 startKids=2':
-    'kids and startKids contradict each other: kids sets a fixed pool, and startKids is for a pool that grows',
+    'kids and startKids cannot be combined: kids sets a fixed pool size, but startKids is for an autoscaling pool',
   'handler=h kids=4 maxKids=4':
-    'kids and maxKids contradict each other: kids sets a fixed pool, and maxKids is for a pool that grows',
+    'kids and maxKids cannot be combined: kids sets a fixed pool size, but maxKids is for an autoscaling pool',
   'handler=h kids=4 minSpare=4':
-    'kids and minSpare contradict each other: kids sets a fixed pool, and minSpare is for a pool that grows',
+    'kids and minSpare cannot be combined: kids sets a fixed pool size, but minSpare is for an autoscaling pool',
   'handler=h kids=4 maxSpare=4':
-    'kids and maxSpare contradict each other: kids sets a fixed pool, and maxSpare is for a pool that grows',
+    'kids and maxSpare cannot be combined: kids sets a fixed pool size, but maxSpare is for an autoscaling pool',
   'handler=h minSpare=4 maxKids=3':
-    'minSpare (4) must be at most maxKids (3 as given): there are never more kids than that',
+    'minSpare (4) must be at most maxKids (3 as given): the pool never grows beyond that',
   'handler=h minSpare=4 maxSpare=3':
-    'minSpare (4) must be at most maxSpare (3): kids would be started and retired for ever',
+    'minSpare (4) must be at most maxSpare (3): kids would be started and retired endlessly',
   'handler=h startKids=0':
-    'startKids (0) must be at least 1 unless minSpare is 0: minSpare (1) asks for idle kids from the start',
+    'startKids (0) must be at least 1 unless minSpare is 0: minSpare (1) requires idle kids at startup',
   'handler=h startKids=4 maxKids=3':
-    'startKids (4) must be at most maxKids (3 as given): there are never more kids than that',
-  'handler=h startKids=9999': `startKids (9999) must be at most maxKids (${Math.max(16, 2 * cores)} by default): there are never more kids than that`,
+    'startKids (4) must be at most maxKids (3 as given): the pool never grows beyond that',
+  'handler=h startKids=9999': `startKids (9999) must be at most maxKids (${Math.max(16, 2 * cores)} by default): the pool never grows beyond that`,
   'handler=h lateAfter=1s':
-    'lateAfter (1000 ms) must be shorter than acceptTimeout (1000 ms): an order is late before its kid is killed',
+    'lateAfter (1000 ms) must be shorter than acceptTimeout (1000 ms): an order must count as late before its kid is killed',
   'handler=h acceptTimeout=3ms':
-    'lateAfter (5 ms) must be shorter than acceptTimeout (3 ms): an order is late before its kid is killed',
+    'lateAfter (5 ms) must be shorter than acceptTimeout (3 ms): an order must count as late before its kid is killed',
   'handler=h shedAfter=10ms overload=abrupt':
-    'shedAfter and overload "abrupt" contradict each other: abrupt closes at once, so nothing waits to be shed',
+    'shedAfter and overload "abrupt" cannot be combined: abrupt closes connections immediately, so none ever waits',
   'handler=h overloadReply=no':
-    'overloadReply and overload "graceful" contradict each other without shedAfter: nothing is shed, so no client gets the reply',
+    'overloadReply requires shedAfter or overload "abrupt": otherwise nothing is shed, so no client gets the reply',
   'handler=h shedAfter=10ms listen=8000 listen=unix:/x':
-    'shedAfter and listen "unix:/x" contradict each other: the system does not report how many connections wait on a Unix socket',
-  'handler=h listen=8000 listen=a=8000': 'listen must have each address once, not "8000" twice',
+    'shedAfter and listen "unix:/x" cannot be combined: the system does not report the queue length of a Unix socket',
+  'handler=h listen=8000 listen=a=8000': 'listen lists the address "8000" twice',
   'handler=h listen=a=1 listen=a=2':
-    'listen must have each name once, not "a" twice: put NAME= before the address',
+    'listen lists the name "a" twice: put a unique NAME= before each address',
   'handler=h listen=0 listen=0':
-    'listen must have each name once, not "0" twice: put NAME= before the address',
+    'listen lists the name "0" twice: put a unique NAME= before each address',
 }
 
 /** Options as they are written there. */
@@ -444,10 +452,10 @@ t.test('contradictory options are refused: which two, and why', async (t) => {
     if (!needsMore(input)) t.equal(refused(input), sentence)
   }
   const log = pino({ level: 'silent' })
-  t.match(refused({ handler: 'h', log, logFile: '/l' }), /^log and logFile contradict each other: /)
+  t.match(refused({ handler: 'h', log, logFile: '/l' }), /^log and logFile cannot be combined: /)
   t.match(
     refused({ handler: 'h', log, logSeverity: 'on' }),
-    /^log and logSeverity "on" contradict /,
+    /^log and logSeverity "on" cannot be combined/,
   )
 })
 

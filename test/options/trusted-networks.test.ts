@@ -69,7 +69,7 @@ t.test('what is neither is refused in one sentence', async (t) => {
     ],
     ...['10.0.0.0/255.0.0.0', '::/129', '::1%lo', 'fe80::%eth0/10', '::1/1e1', '1'.repeat(1000)],
   ]) {
-    const message = `trustedProxies must have addresses, networks such as 10.0.0.0/8, loopback or unix, not ${JSON.stringify(entry.slice(0, 100))}`
+    const message = `trustedProxies must contain only addresses, networks such as 10.0.0.0/8, loopback or unix, not ${JSON.stringify(entry.slice(0, 100))}`
     t.throws(() => parseTrusted(['127.0.0.1', entry]), new UsageError(message))
   }
 })

@@ -147,7 +147,7 @@ t.test('a bundle that contains it says what to do, and does it', async (t) => {
   }
   for (const format of ['esm', 'cjs'] as const) {
     const { stderr } = await run(format, [])
-    t.match(stderr, /UsageError: preforkd does not run as part of a bundle: declare it external/)
+    t.match(stderr, /UsageError: preforkd cannot be bundled: mark it as external/)
   }
   t.match(await run('esm', ['preforkd']), { status: 0, stderr: '' })
 })

@@ -79,8 +79,8 @@ test('a line is whole up to 1 MB, and binary data is cut sooner', async (t) => {
   await until(() => texts().length === 4, 'all lines')
   const [whole, cut, binary, next] = texts()
   t.ok(whole === longest)
-  t.ok(cut === `${longest} (cut: 4 more bytes)`)
-  t.ok(binary === `${'\\x00'.repeat(16_384)} (cut: 3616 more bytes)`)
+  t.ok(cut === `${longest} (truncated: 4 more bytes)`)
+  t.ok(binary === `${'\\x00'.repeat(16_384)} (truncated: 3616 more bytes)`)
   t.equal(next, 'next')
 })
 

@@ -131,7 +131,7 @@ for (const [title, options] of [
 withWorker(
   'what is cut is named',
   // In what is left of this time the kid must look, log and end, also on a busy machine.
-  { stopTimeout: 8_000, logs: [/^the program must end although .*: an answer of 127/] },
+  { stopTimeout: 8_000, logs: [/^the program must end although .*: a response from 127/] },
   async (t, served, done) => {
     service.removeAllListeners('connection')
     service.on('connection', (socket) => sockets.add(socket.on('error', () => {})))

@@ -207,7 +207,7 @@ for (const [title, options, why] of [
     (t) => ({
       ...options,
       ...{ kids: 1, readyTimeout: 1_000, env: { GO: `${socketPath(t)}.go` } },
-      logs: [/^kid \d+ was not up within 1000 ms, so it is asked to end/],
+      logs: [/^kid \d+ did not start within 1000 ms, so it is asked to end/],
     }),
     async (t, served) => {
       await t.rejects(served.server.start(), { message: why })

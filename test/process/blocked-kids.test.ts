@@ -17,7 +17,7 @@ withServer(
     ...program,
     hangTimeout: 2_000,
     logs: [
-      /^killed kid \d: hangs: its event loop has not turned for \d+ ms; it was running/,
+      /^killed kid \d: hangs: its event loop was blocked for \d+ ms; it was running/,
       /^kid \d died: 1 connection lost/,
     ],
   },

@@ -87,8 +87,8 @@ withServer(
     t.equal((await inPieces.end()).text, '[one]')
     t.equal((await served.ask({ send: 'lines\none\n' })).text, '', 'without a header')
     t.equal((await served.ask({ send: header.slice(0, 20), halfClose: true })).text, '')
-    await served.logged(/it begins with no PROXY header/)
-    await served.logged(/it ended before its PROXY header was complete/)
+    await served.logged(/it did not send a valid PROXY header/)
+    await served.logged(/it closed before sending a complete PROXY header/)
     t.equal(served.counters.deaths, 0)
   },
 )
@@ -99,6 +99,6 @@ withServer(
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
     t.equal((await served.ask({ send: `${header}addresses\n` })).text, '')
-    await served.logged(/127\.0\.0\.1 is not one of trustedProxies/)
+    await served.logged(/127\.0\.0\.1 is not in trustedProxies/)
   },
 )

@@ -48,7 +48,7 @@ withServer(
   async (t, served) => {
     const ann = await detach(served, 'ann')
     ann.say('detach ann\n')
-    await ann.heard(/no connection of this kid, or has ended or lost its slot/)
+    await ann.heard(/does not belong to this kid, is closed, or has lost its slot/)
     const bob = served.client()
     bob.say('detach bob\n')
     await bob.heard(/has 1 detached connection.*maxDetached/)

@@ -14,7 +14,7 @@ function hears(title: string, options: ServerOptions, answered: boolean): void {
       if (answered) t.match(text, heard)
       else {
         t.equal(text, '')
-        const line = await served.logged(/an answer was lost: the connection had ended/)
+        const line = await served.logged(/a response was lost: the connection was already closed/)
         t.equal(line.level, 20, 'at debug: any client can bring it about')
       }
       await served.until(() => served.counters.done === 1)

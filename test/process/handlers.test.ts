@@ -24,7 +24,7 @@ withServer(
   {
     ...handler('takes-requests'),
     kids: 1,
-    logs: [/^the handler failed: it takes HTTP requests, which needs --protocol http$/],
+    logs: [/^the handler failed: it expects HTTP requests, which needs --protocol http$/],
   },
   async (_, served) => {
     await served.ask()

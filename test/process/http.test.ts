@@ -244,7 +244,7 @@ withServer(
     slots: 30,
     logs: [
       follows
-        ? /^kid 1 ended with exit code 1, at: GET \/throw, on whose connection an error arose, and \d+ more$/
+        ? /^kid 1 ended with exit code 1, at: GET \/throw, whose connection raised an error, and \d+ more$/
         : /^kid 1 ended with exit code 1, at: GET \/wait/,
       /^kid 1 died: 21 connections lost/,
     ],

@@ -171,10 +171,10 @@ test('the same holds for the parent if it runs as that user', { skip: whyNot }, 
 
 test('a user that kids cannot run as is refused in one sentence', { skip: whyNot }, async (t) => {
   for (const [user, uid, sentence] of [
-    ['root', 0, /user must not be root/],
-    ['no-such-user', 0, /user "no-such-user" is not known to this system/],
-    ['12345', 0, /user 12345 has no group of its own/],
-    ['12345', nobody, /only root can start kids as somebody else/],
+    ['root', 0, /is root, which is not allowed/],
+    ['no-such-user', 0, /user "no-such-user" does not exist on this system/],
+    ['12345', 0, /user 12345 has no primary group/],
+    ['12345', nobody, /only root can start kids as another user/],
   ] as const) {
     const run = new Run(t, [...saysItsPid, '--listen', '127.0.0.1:0', '--user', user], { uid })
     t.not(await run.end(t), 0)

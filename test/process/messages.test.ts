@@ -38,7 +38,7 @@ withServer('messages, questions and answers go both ways', setup, async (t, serv
 
   server.answer('config', ({ kid, data }) => ({ kid, of: data }))
   t.match(JSON.parse(await tell(served, 'ask', 'config', 'shop')), { of: 'shop' })
-  t.equal(await tell(served, 'ask', 'other'), 'nobody answers "other" here')
+  t.equal(await tell(served, 'ask', 'other'), 'no handler is registered for "other"')
 })
 
 withServer('all kids hear a broadcast, and answer together', setup, async (t, served) => {
@@ -98,8 +98,11 @@ withServer(
   'without the option each call says what is missing',
   { ...handler('says-its-pid'), kids: 1 },
   async (t, { server }) => {
-    t.throws(() => server.broadcast('note'), /there are no messages: set messages to on/)
-    await t.rejects(server.askAll('note'), /set messages to on/)
+    t.throws(
+      () => server.broadcast('note'),
+      /messages are disabled: start the server with messages on/,
+    )
+    await t.rejects(server.askAll('note'), /start the server with messages on/)
   },
 )
 
@@ -108,7 +111,7 @@ withServer(
   { ...foreign('garbles'), kids: 2, messages: 'on', logs: [/^killed kid 1: bad message: /] },
   async (t, served) => {
     const { detail } = await served.event('kill')
-    t.match(detail, /^the other side has sent a message of 1751477356 bytes, where 1048576/)
+    t.match(detail, /^the other side sent a message of 1751477356 bytes, but the limit is 1048576/)
     await served.event('idle', ({ kid }) => kid === 3)
     t.match(await served.ask(), { result: 'ok' })
   },
@@ -120,7 +123,7 @@ withServer(
     ...foreign('behaves'),
     kids: 1,
     messages: 'on',
-    logs: [/^\d+ messages to kids were lost: the kids do not read$/],
+    logs: [/^\d+ messages to kids were lost: the kids are not reading them$/],
   },
   async (t, served) => {
     const { server } = served
@@ -159,7 +162,9 @@ for (const [when, leaves] of [
     {
       ...setup,
       kids: 1,
-      logs: [/^\d+ messages from kids were lost: the kids sent more than the program takes, /],
+      logs: [
+        /^\d+ messages from kids were lost: the kids sent faster than the parent could receive, /,
+      ],
     },
     async (t, served) => {
       const heard = hear(served)

@@ -7,7 +7,7 @@ import { holding } from './usual.js'
 
 const shed = /^shed \d+ connections, because every slot was taken$/
 const overload = [
-  /^overload begins: connections wait and every slot is taken; the oldest connection/,
+  /^overload begins: all slots are in use and connections are waiting; the oldest connection/,
 ]
 
 withServer(

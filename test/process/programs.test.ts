@@ -141,7 +141,7 @@ withServer(
       /^the program for 127.0.0.1:\d+ ended: SIGUSR1$/,
       /^the program for 127.0.0.1:\d+ was ended with its connection: SIGTERM$/,
       /^the program for 127.0.0.1:\d+ was ended with its connection: SIGKILL$/,
-      /^the program "sh .*" cannot be started for .*: exit status 127, which says that there is no such program$/,
+      /^the program "sh .*" cannot be started for .*: exit status 127, which means that the command was not found$/,
     ],
   },
   async (t, served) => {

@@ -65,6 +65,6 @@ withServer(
   async (t, served) => {
     const send = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'
     t.match(await served.ask({ send }), { text: '', result: /^(closed|reset)$/ })
-    await served.logged(/^the connection of 127.0.0.1 was closed: it is not one of trustedProxies/)
+    await served.logged(/^the connection of 127.0.0.1 was closed: it is not in trustedProxies/)
   },
 )

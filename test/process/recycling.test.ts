@@ -84,7 +84,7 @@ withServer(
     const { env } = served.server.options
     const broken = { ...handler('throws-on-import'), minSpare: 0, maxKids: 2, env }
     await t.rejects(served.server.reload({ ...broken, listen: '127.0.0.1:0' }), {
-      message: /^reload failed: .*I throw on import.*; generation 1 goes on/,
+      message: /^reload failed: .*I throw on import.*; generation 1 keeps serving/,
     })
     t.equal((await served.ask()).result, 'ok')
   },

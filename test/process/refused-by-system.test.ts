@@ -36,8 +36,8 @@ test('an upgrade for which descriptors are short fails, and the old parent goes 
     whys.push(server.lines(/^upgrade failed: /).at(-1) as string)
     t.match(await server.ask(), /^one /)
   }
-  for (const why of whys) t.match(why, /^upgrade failed: .+; this parent goes on$/)
-  t.match(whys.join('\n'), /: spawn failed with EMFILE \(too many files are open; raise/)
+  for (const why of whys) t.match(why, /^upgrade failed: .+; this parent keeps serving$/)
+  t.match(whys.join('\n'), /: spawn failed with EMFILE \(too many open files; raise/)
   await server.end(t)
 })
 

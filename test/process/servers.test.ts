@@ -95,7 +95,7 @@ withNewServer(
     await t.rejects(served.server.start(), {
       name: 'UsageError',
       message:
-        'server names $(preforkd.sockets.wbe), but listeners are called other, web: put NAME= before an address of listen',
+        'server refers to $(preforkd.sockets.wbe), but the listeners are named other, web: put NAME= before an address in listen',
     })
   },
 )

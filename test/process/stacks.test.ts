@@ -60,7 +60,7 @@ withServer(
   { ...app, kids: 1, logs },
   async (t, served) => {
     const { line } = await killed(served, 'child')
-    t.match(line.msg, /it was asleep, perhaps waiting for sleep \(pid \d+\)$/)
+    t.match(line.msg, /it was asleep, possibly waiting for sleep \(pid \d+\)$/)
     t.notOk('stack' in line)
   },
 )
@@ -91,7 +91,7 @@ withNewServer(
     logs: [/^killed kid 1: ready timeout/],
   },
   async (t, served) => {
-    await t.rejects(served.server.start(), /was not up within/)
+    await t.rejects(served.server.start(), /did not start within/)
     const line = await served.logged(/^killed/)
     t.match((line.stack as string[])[0], /^setup \(.*loops-in-setup\.js:\d+:\d+\)$/)
   },

@@ -14,7 +14,10 @@ withNewServer(
   { ...handler('says-its-pid'), kids: 1 },
   async (t, { server }) => {
     const first = server.start()
-    await t.rejects(server.start(), new UsageError('a preforker starts only once: make another'))
+    await t.rejects(
+      server.start(),
+      new UsageError('a preforker can be started only once: create a new one'),
+    )
     await first
     await t.rejects(server.start(), UsageError)
     await server.stop()
@@ -31,7 +34,7 @@ for (const [what, options, message] of [
   [
     'an app that listens by itself',
     httpApp('listens'),
-    `the default export of handler ${fixture('apps/listens.js')} has called listen(): leave that to `,
+    `the default export of handler ${fixture('apps/listens.js')} has called listen(): only export the app`,
   ],
   ['a promise of an app that is rejected', httpApp('promised-in-vain.cjs'), /no database/],
 ] as const) {
@@ -187,7 +190,7 @@ test('a worker thread is refused in one sentence', async (t) => {
     new Promise((resolve, reject) => thread.once('message', resolve).once('error', reject)),
     'the refusal',
   )
-  t.match(message, { name: 'UsageError', message: /^preforkd runs in the main thread only: / })
+  t.match(message, { name: 'UsageError', message: /^preforkd must run in the main thread: / })
   await thread.terminate()
 })
 
@@ -225,7 +228,7 @@ withServer(
   { ...handler('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
   async (t, { server, log }) => {
     const message =
-      'a reload cannot change name, from "shop" to "none": that takes a restart or an upgrade'
+      'a reload cannot change name, from "shop" to "none": that requires a restart or an upgrade'
     const nameless = { ...handler('says-its-pid'), listen: '127.0.0.1:0', kids: 1 }
     await t.rejects(server.reload(nameless), { message })
     await server.stop()

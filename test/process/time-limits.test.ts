@@ -46,7 +46,7 @@ for (const [protocol, served, loop, other] of [
       kids: 1,
       hangTimeout: 1_000,
       logs: [
-        /^killed kid 1: hangs: its event loop has not turned for \d+ ms.*; it was /,
+        /^killed kid 1: hangs: its event loop was blocked for \d+ ms.*; it was /,
         /^kid 1 died: 1 connection lost/,
       ],
     },

@@ -241,7 +241,7 @@ withTls(
 
 /** Words of clients that speak no TLS, and what the log says of them at level debug. */
 const others = {
-  'GET / HTTP/1.1\r\nHost: a\r\n\r\n': /it speaks plain HTTP$/,
+  'GET / HTTP/1.1\r\nHost: a\r\n\r\n': /it sent plain HTTP$/,
   'SSH-2.0-OpenSSH_9.2p1\r\n': /wrong version number/i,
   '\x16\x03\x01\x00\x05hello': /record|length|decode|unexpected/i,
 } as const
@@ -260,13 +260,13 @@ withOneOrTwo(
     // A slow client has no slot, so the only one is free for others.
     t.match(await ask(served), { encrypted: true })
     t.equal((await silent.outcome).result, 'closed')
-    await served.logged(/it was not ready within handshakeTimeout$/)
+    await served.logged(/the handshake did not finish within handshakeTimeout$/)
     const parked = () => served.server.status().kids[0]?.parked
     await served.until(() => parked() === 0, 'the others to end')
     const gone = served.client({ send: '\x16\x03\x01' })
     await served.until(() => parked() === 1, 'TLS to begin')
     gone.socket.resetAndDestroy()
-    await served.logged(/no TLS with a client: it has gone$/)
+    await served.logged(/no TLS with a client: it disconnected$/)
     t.match(await ask(served), { encrypted: true })
     await served.until(() => served.counters.held === 0)
     await served.counts(t, { deaths: 0, kills: {}, cut: 1 })
@@ -334,15 +334,15 @@ withTls(
     for (const [spoil, why] of [
       [
         () => copyFileSync(other.key, key),
-        `tlsKey ${key} is not the key of the certificate in ${cert}`,
+        `tlsKey ${key} does not match the certificate in ${cert}`,
       ],
-      [() => writeFileSync(key, 'no key'), `tlsKey ${key} has no private key in PEM`],
+      [() => writeFileSync(key, 'no key'), `tlsKey ${key} contains no PEM private key`],
       [
         () => writeFileSync(key, lockedKey),
-        `tlsKey ${key} needs a passphrase: give a key that needs none`,
+        `tlsKey ${key} needs a passphrase: use an unencrypted key`,
       ],
       [() => rmSync(key), `tlsKey ${key} does not exist`],
-      [() => writeFileSync(cert, ''), `tlsCert ${cert} has no certificate in PEM`],
+      [() => writeFileSync(cert, ''), `tlsCert ${cert} contains no PEM certificate`],
     ] as const) {
       spoil()
       await t.rejects(server.reload(), { name: 'UsageError', message: why })

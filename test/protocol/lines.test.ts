@@ -129,7 +129,7 @@ const leaving = 'is not "leaving REASON" in printable ASCII'
 
 /** What is said of a bad status, and the lines of which it is said. */
 const bad: Readonly<Record<string, readonly string[]>> = {
-  'is not a line of the protocol': [
+  'is not a valid protocol line': [
     ...['', 'idle', 'IDLE 1', ' idle 1', 'ready 1', 'shutdown', 'shutdown later'],
     ...['shutdown now ', 'accept 1 0 1', 'next 1 0 1', 'waiting', 'parked 1 1', 'unpark'],
     ...['room'],
@@ -281,7 +281,7 @@ t.test('our own wrong numbers are a defect, never a line', async (t) => {
   ] as const) {
     const format = good === order ? formatCommand : formatStatus
     for (const value of [least - 1, most + 1, 1.5, Number.NaN]) {
-      const sentence = `${value} in a protocol line, where ${least} to ${most} can stand`
+      const sentence = `${value} in a protocol line is outside the range ${least} to ${most}`
       t.throws(() => format({ ...good, [field]: value } as never), new InternalError(sentence))
     }
   }

@@ -86,6 +86,6 @@ test('the descriptors of parents that do not name them are found by their order'
 test('those of a later release are refused', async (t) => {
   t.throws(() => decodeKidSettings('{"version":1000}'), {
     name: 'KidError',
-    message: /replaced by those of an earlier release/,
+    message: /replaced by an earlier release/,
   })
 })

@@ -111,7 +111,7 @@ test('a server of release 0.1.0 whose files were removed serves on, whoever look
     t.equal(await asks.end(t), 1)
     t.match(
       asks.stderr,
-      `the server with pid ${server.parent} is of release 0.1.0, whose files were`,
+      `the server with pid ${server.parent} runs preforkd 0.1.0 from deleted files`,
     )
     const list = new Run(t, ['list'], { env })
     await list.end(t)

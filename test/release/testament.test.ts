@@ -32,7 +32,7 @@ interface Case {
 }
 
 const later =
-  'the running server is of a later release, whose listeners this one cannot take over (version 2, not 1): stop it, then start this release'
+  'the running server is a later release, and this one cannot take over its listeners (handover version 2, not 1): stop it, then start this release'
 
 const cases: Readonly<Record<string, Case>> = {
   'what a later release leaves is refused, and the old parent hears why': {

@@ -156,7 +156,7 @@ t.test('native code is taken as built here, or else as shipped', async (t) => {
 
 t.test('a system on which nobody has tried it is named', async (t) => {
   t.equal(untestedWarning('linux'), undefined)
-  t.equal(untestedWarning('freebsd'), 'preforkd was never tested on freebsd')
+  t.equal(untestedWarning('freebsd'), 'preforkd has not been tested on freebsd')
 })
 
 t.test('native code that is missing or broken is one sentence that says what to do', async (t) => {
@@ -164,7 +164,7 @@ t.test('native code that is missing or broken is one sentence that says what to 
   const machine = `${process.platform}-${process.arch}`
   const load = () => loadAddon<Binding>('preforkd', folder).pageSize()
   t.throws(load, {
-    message: `loading native code for ${machine} failed with no build found (preforkd is not where its files are: if a bundler has moved it, declare it external, as in \`esbuild --external:preforkd\`)`,
+    message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
   })
   t.equal(orWithout(load, 4_096), 4_096, 'which commands that start no server do without')
   const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
@@ -191,7 +191,7 @@ t.test('native code on a disk that allows no programs is said to be there', asyn
 t.test('Windows is refused in one sentence', async (t) => {
   t.intercept(process, 'platform', { value: 'win32' })
   t.throws(() => nativeFile('launch'), {
-    message: 'preforkd does not run on Windows; it runs there in WSL',
+    message: 'preforkd does not run on Windows; use WSL',
     exitCode: 2,
   })
 })

@@ -119,23 +119,35 @@ test('who is that user already changes nothing', async (t) => {
 })
 
 for (const [options, uid, sentence] of [
-  [{ user: 'root' }, 0, /^user must not be root, as "root" is: leave it out, /],
-  [{ user: 'toor' }, 0, /^user must not be root, as "toor" is: /],
-  [{ user: 0 }, 0, /^user must not be root, as 0 is: /],
-  [{ user: 0, group: 33 }, 33, /^user must not be root/],
-  [{ user: 'nobdy' }, 0, /^user "nobdy" is not known to this system: give one that it has, or a/],
-  [{ user: 'bad' }, 0, /^user "bad" is not known/],
-  [{ user: 'short' }, 0, /^user "short" is not known/],
-  [{ user: '+@netgroup' }, 0, /^user "\+@netgroup" is not known/],
-  [{ user: 'www', group: 'wbe' }, 0, /^group "wbe" is not known to this system: give one that it/],
-  [{ user: 'www', group: 'bad' }, 0, /^group "bad" is not known/],
-  [{ user: 777 }, 0, /^user 777 has no group of its own on this system: give group too$/],
-  [{ group: 'www' }, 0, /^group needs user: without one kids would still be root$/],
-  [{ group: 'wbe' }, 33, /^group "wbe" is not known/],
-  [{ group: 'adm' }, 33, /^group "adm" is not the group of who started preforkd \(gid 33\): only/],
-  [{ user: 'www' }, 1000, /^user "www" is not who started preforkd \(uid 1000\): only root can/],
-  [{ user: 777 }, 1000, /^user 777 is not who started preforkd/],
-  [{ user: 'www', group: 'adm' }, 33, /^group "adm" is not the group of who started preforkd/],
+  [{ user: 'root' }, 0, /^user "root" is root, which is not allowed: omit /],
+  [{ user: 'toor' }, 0, /^user "toor" is root/],
+  [{ user: 0 }, 0, /^user 0 is root/],
+  [{ user: 0, group: 33 }, 33, /^user 0 is root/],
+  [
+    { user: 'nobdy' },
+    0,
+    /^user "nobdy" does not exist on this system: use an existing name or a uid/,
+  ],
+  [{ user: 'bad' }, 0, /^user "bad" does not exist/],
+  [{ user: 'short' }, 0, /^user "short" does not exist/],
+  [{ user: '+@netgroup' }, 0, /^user "\+@netgroup" does not exist/],
+  [
+    { user: 'www', group: 'wbe' },
+    0,
+    /^group "wbe" does not exist on this system: use an existing name or a gid/,
+  ],
+  [{ user: 'www', group: 'bad' }, 0, /^group "bad" does not exist/],
+  [{ user: 777 }, 0, /^user 777 has no primary group on this system: set group too$/],
+  [{ group: 'www' }, 0, /^group requires user: otherwise kids would still run as root$/],
+  [{ group: 'wbe' }, 33, /^group "wbe" does not exist/],
+  [{ group: 'adm' }, 33, /^group "adm" is not the group that preforkd runs as \(gid 33\): only/],
+  [
+    { user: 'www' },
+    1000,
+    /^user "www" is not the user who started preforkd \(uid 1000\): only root can/,
+  ],
+  [{ user: 777 }, 1000, /^user 777 is not the user who started preforkd/],
+  [{ user: 'www', group: 'adm' }, 33, /^group "adm" is not the group that preforkd runs as/],
 ] as const) {
   test(`uid ${uid} is refused ${JSON.stringify(options)}`, async (t) => {
     t.match(
@@ -156,7 +168,7 @@ test('the system is asked once for each set of options', async (t) => {
 })
 
 test('only root without user is worth a warning', async (t) => {
-  t.match(identityWarning({}, 0), /^kids run as root, like their parent: give user, so that /)
+  t.match(identityWarning({}, 0), /^kids run as root, like their parent: set user to /)
   t.equal(identityWarning({ user: 'www' }, 0), undefined)
   t.equal(identityWarning({}, 33), undefined)
 })

@@ -103,7 +103,7 @@ test('a file that the user may not read is named', { skip: notAsRoot }, async (t
   t.equal(code, 126)
   t.match(
     said,
-    `preforkd kid: user 12345 may not read ${file}; give its directories and itself to `,
+    `preforkd kid: user 12345 cannot read ${file}; make the file and its directories accessible to `,
   )
 })
 
@@ -136,7 +136,7 @@ test('a parent that is not its own ends it', async (t) => {
   const { status, stdout, stderr } = spawnSync(launcher, args, { encoding: 'utf8' })
   t.equal(status, 126)
   t.equal(stdout, '')
-  t.equal(stderr, 'preforkd kid: cannot be launched: its parent 999999999 has gone\n')
+  t.equal(stderr, 'preforkd kid: cannot be launched: its parent 999999999 has exited\n')
 })
 
 const newPids = ['unshare', '--pid', '--fork', '--kill-child']
@@ -192,7 +192,7 @@ for (const [title, by, sentence] of [
   [
     'if the rights of root remain after the change of user, nothing is started',
     ['setpriv', '--securebits', '+no_setuid_fixup'],
-    'cannot give up root for good: the system grants it back; look at its capabilities and securebits',
+    'cannot drop root permanently: it can be regained; check the capabilities and securebits',
   ],
 ] as const) {
   const skip = notAsRoot || (can(...by, 'true') ? false : 'needs setpriv')

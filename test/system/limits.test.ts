@@ -15,13 +15,13 @@ test('a pool that fits is no warning', async (t) => {
 test('kids, listeners and slots beyond the limit are, with what to do', async (t) => {
   t.equal(
     descriptorsWarning(demand, 136),
-    'maxKids (16) needs 137 descriptors in the parent, 6 for each kid, but the limit is 136: raise it (ulimit -n, or LimitNOFILE= of systemd) or lower maxKids',
+    'maxKids (16) needs 137 descriptors in the parent, 6 for each kid, but the limit is 136: raise it (ulimit -n, or LimitNOFILE= in systemd) or lower maxKids',
   )
   t.match(descriptorsWarning({ ...demand, listen: ['one', 'two'] }, 137), /needs 138 descriptors/)
   t.match(descriptorsWarning({ ...demand, messages: 'on' }, 168), /needs 169 .*, 8 for each kid/)
   t.equal(
     descriptorsWarning({ ...demand, slots: 1000 }, 1024),
-    'slots (1000) needs 1033 descriptors in each kid, but the limit is 1024: raise it (ulimit -n, or LimitNOFILE= of systemd) or lower slots',
+    'slots (1000) needs 1033 descriptors in each kid, but the limit is 1024: raise it (ulimit -n, or LimitNOFILE= in systemd) or lower slots',
   )
 })
 

@@ -206,7 +206,7 @@ t.test(
       [
         { ...anyPort, host: 'nobody.invalid' },
         'ENOTFOUND|EAI_AGAIN',
-        /^cannot listen on nobody\.invalid:0: .*nobody\.invalid.*numeric address$/,
+        /^cannot listen on nobody\.invalid:0: .*nobody\.invalid.*IP address$/,
       ],
       [{ ...anyPort, host: 'fe80::1%lo' }, 'EINVAL', /scope/],
     ] as const

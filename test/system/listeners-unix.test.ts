@@ -61,7 +61,11 @@ t.test(
   async (t) => {
     // As long as a path may be.
     const path = `${shortDirectory(t)}/`.padEnd(107, 'x')
-    await refusal(t, `${path}x`, /its 108 bytes are more than the 107 .*choose a shorter/)
+    await refusal(
+      t,
+      `${path}x`,
+      /is 108 bytes long, but the limit for a socket is 107; choose a shorter/,
+    )
     leaveStale(path)
     const listener = await openListener(at(path), 8)
     t.equal(listener.depthKnown, false)
@@ -120,7 +124,7 @@ t.test('an owner that does not exist is refused before anything is opened', asyn
     ['group', 'no-such-name-here'],
     ['user', '4294967295'],
   ] as const) {
-    const sentence = `listen unix:${path} has the ${which} ${name}, which this system does not know`
+    const sentence = `listen unix:${path} names the ${which} ${name}, which does not exist on this system`
     await t.rejects(openListener({ ...at(path), [which]: name }, 8), new UsageError(sentence))
   }
   t.notOk(existsSync(path))
@@ -131,7 +135,9 @@ t.test('who may not give a file away is told so, and no file is left', { skip },
   chmodSync(dirname(path), 0o777)
   process.seteuid?.(54_321)
   try {
-    await refusal(t, path, /only root may give its file away; start as root, /, { user: '1' })
+    await refusal(t, path, /only root can change the owner of its file; start as root, /, {
+      user: '1',
+    })
   } finally {
     process.seteuid?.(0)
   }

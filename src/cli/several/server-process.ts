@@ -47,7 +47,7 @@ export function startServer(
       return
     }
     if (code === exitCodes.usage) {
-      log.error(`${name} has ${how}: a reload starts it again`)
+      log.error(`${name} has ${how}: a reload will start it again`)
       become('failed')
       return
     }
@@ -55,8 +55,8 @@ export function startServer(
     noteEarlyDeath(budget, now)
     // A reload may have started it during a rest.
     const pause = Math.max(0, budget.restUntil - now)
-    const when = pause === 0 ? 'at once' : `in ${Math.ceil(pause / 1_000)} s`
-    log.error(`${name} has ${how}: it is started again ${when}`)
+    const when = pause === 0 ? 'immediately' : `in ${Math.ceil(pause / 1_000)} s`
+    log.error(`${name} has ${how}: restarting it ${when}`)
     rest = setTimeout(start, pause)
     become('resting')
   }

@@ -174,7 +174,7 @@ export function failReload(step: Step, dead: Kid): void {
   giveUpReload(state)
   for (const kid of state.kids.values()) {
     if (kid.generation === failed) {
-      const detail = 'another kid of its generation did not come up'
+      const detail = 'another kid of its generation failed to start'
       if (!isGoing(kid)) killKid(step, kid, 'failed reload', detail)
     } else if (kid.outgoing === 'reload' && kid.generation === state.generations.current) {
       kid.outgoing = ''

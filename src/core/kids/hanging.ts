@@ -92,7 +92,7 @@ function judge(step: Step, kid: Kid): void {
   if (ping === undefined) return
   const stood = step.now - ping.since
   if (stood >= patience.hang && !patience.mayHang) {
-    killKid(step, kid, 'hangs', `its event loop has not turned for ${Math.round(stood)} ms`)
+    killKid(step, kid, 'hangs', `its event loop was blocked for ${Math.round(stood)} ms`)
     return
   }
   if (stood >= blockedAfter && !ping.isLate) {

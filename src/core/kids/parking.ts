@@ -24,7 +24,7 @@ export function resumeConnections(
   { seq, count }: { seq: number; count: number },
 ): string | undefined {
   if (count <= kid.parked && !canHold(kid, count)) {
-    return `said ${count} resumed with ${kid.held} of ${kid.slots} slots taken`
+    return `reported ${count} resumed with ${kid.held} of ${kid.slots} slots in use`
   }
   const wrong = forgetParked(kid, { type: 'resumed', count })
   if (wrong === undefined) holdFor(step, kid, seq, count)
@@ -58,8 +58,8 @@ export function freeSlots(
   if (count > held) {
     const what = said[type] ?? type
     return held === 0
-      ? `said ${what} of order ${seq}, of which it holds nothing`
-      : `said ${count} ${what} of order ${seq}, of which it holds ${held}`
+      ? `reported ${what} for order ${seq}, but holds no connection from it`
+      : `reported ${count} ${what} for order ${seq}, but holds only ${held}`
   }
   let left = count
   for (let at = 0; left > 0; ) {
@@ -92,7 +92,7 @@ export function forgetParked(
   kid: Kid,
   { type, count }: { type: string; count: number },
 ): string | undefined {
-  if (count > kid.parked) return `said ${count} ${type} of ${kid.parked} that are parked`
+  if (count > kid.parked) return `reported ${count} ${type}, but has only ${kid.parked} parked`
   kid.parked -= count
   // Requests that wait for a slot are on parked connections, so they cannot be more.
   kid.waiting = Math.min(kid.waiting, kid.parked)

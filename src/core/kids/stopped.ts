@@ -18,6 +18,6 @@ export function onStopped(step: Step, kid: Kid, isDebugged: boolean): void {
   const waitedFor = now - (state.overload.unattendedSince ?? now)
   // Only half, because other kids were ordered first. Less would count a short burst of clients.
   if (owedFor < patience.answer || waitedFor < patience.answer / 2) return
-  const detail = `did not answer within ${patience.answer} ms, and no other kid can take the clients`
+  const detail = `did not answer within ${patience.answer} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)
 }

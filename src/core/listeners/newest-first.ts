@@ -49,7 +49,7 @@ export function onOverloadStatus(
       return undefined
     case 'queues':
       if (status.listener >= state.listeners.length) {
-        return `said that it queues for listener ${status.listener}, which does not exist`
+        return `reported a queue for listener ${status.listener}, which does not exist`
       }
       if (!kid.queuesAt.includes(status.listener)) kid.queuesAt.push(status.listener)
       return undefined

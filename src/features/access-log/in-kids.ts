@@ -16,7 +16,7 @@ export function attach(kid: OwnKid): KidFeature {
   const pipe = new AccessPipe(fd, (lost) =>
     kid.handle.log.warn(
       { lost },
-      `${lost} lines of the access log were lost: the parent was held up`,
+      `${lost} lines of the access log were lost: the parent did not read them in time`,
     ),
   )
   const log = accessLogOf((line) => {

@@ -29,7 +29,7 @@ const requestPaths: Kind<string | readonly string[], readonly string[]> = {
     return all.map((one) =>
       typeof one === 'string' && /^\/[^\s?#]*$/.test(one)
         ? one
-        : refuse(called, 'paths of requests such as /healthz, without ?', one),
+        : refuse(called, 'request paths such as /healthz, without a query string', one),
     )
   },
   write: (value) => (value.length === 0 ? 'none' : value.join(', ')),
@@ -39,13 +39,15 @@ export const accessRows = {
   accessLog: {
     kind: accessPlace,
     default: 'off',
-    meaning:
-      'The file to which each request adds a line when it is answered; - for standard output.',
+    meaning: 'File that gets one line per completed request; - for standard output.',
     readers: ['parent', 'kid'],
     change: 'restart',
     excludes: [
-      { options: ['blocking'], why: 'such a handler writes to the connection itself' },
-      { options: ['program', 'kid', 'server'], why: 'preforkd sees no requests of others' },
+      { options: ['blocking'], why: 'a blocking handler writes directly to the connection' },
+      {
+        options: ['program', 'kid', 'server'],
+        why: 'preforkd cannot see the requests of external programs',
+      },
     ],
     makes: 'file',
     isForServing: true,
@@ -54,18 +56,18 @@ export const accessRows = {
     kind: choice(['combined', 'json']),
     default: 'combined',
     meaning:
-      'The form of the access log: that of Apache, with duration, kid and number at the end, or JSON.',
+      'Access log format: Apache combined, followed by duration, kid and request number, or JSON.',
     readers: ['kid'],
-    needs: { options: { accessLog: 'any' }, why: 'otherwise there is no such log' },
+    needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
     isForServing: true,
   },
   accessLogExclude: {
     kind: requestPaths,
     default: [],
     meaning:
-      'A path such as /healthz whose requests get no line in the access log, unless they fail (status 400 or more).',
+      'Request path to omit from the access log, such as /healthz. Failed requests (status 400 or higher) are still logged.',
     readers: ['kid'],
-    needs: { options: { accessLog: 'any' }, why: 'otherwise there is no such log' },
+    needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
     isForServing: true,
   },
 } satisfies Rows
@@ -80,7 +82,7 @@ addOptions(accessRows, 'logFile', [
     rule: 'with `handler`, only for `protocol` "http" or "scgi": plain connections have no requests',
     broken: ({ accessLog, handler, protocol = 'tcp' }) =>
       accessLog !== undefined && handler !== undefined && protocol === 'tcp'
-        ? 'accessLog must come with protocol "http" or "scgi", or with app: plain connections have no requests'
+        ? 'accessLog requires protocol "http" or "scgi", or app: plain connections have no requests'
         : undefined,
   },
 ])

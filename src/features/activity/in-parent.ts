@@ -57,7 +57,7 @@ function inWords([last, before]: readonly Look[] = []): string {
 
 /** The states that explain everything. */
 const states: Readonly<Record<string, string>> = {
-  D: 'waiting for a disk',
+  D: 'waiting for disk I/O',
   T: 'stopped by a signal',
   t: 'stopped by a debugger',
 }

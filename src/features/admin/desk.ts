@@ -63,7 +63,10 @@ export class Desk {
       this.#server.log.error({ err: error }, 'a request to the admin interface failed')
       if (response.headersSent) response.destroy()
       else
-        this.#send(response, { status: 500, body: { error: 'a defect in preforkd: see its log' } })
+        this.#send(response, {
+          status: 500,
+          body: { error: 'internal error in preforkd: see its log' },
+        })
     })
   }
 
@@ -117,11 +120,11 @@ export class Desk {
     )
     const answering = known && this.#resources[known][general]
     if (answering === undefined || (known === 'POST' && !maySteer)) {
-      const where = answering === undefined ? '' : ' here: ask at the control socket'
+      const where = answering === undefined ? '' : ' here: use the control socket'
       throw new Refusal(404, `there is no ${path.slice(0, 80)}${where}`)
     }
     if (known !== (method === 'HEAD' ? 'GET' : method)) {
-      throw new Refusal(405, `${path} must be asked for with ${known}`)
+      throw new Refusal(405, `${path} requires method ${known}`)
     }
     return { answering, number: Number(digits?.[1]) }
   }
@@ -137,7 +140,7 @@ function refuseBody(request: IncomingMessage, response: ServerResponse): void {
   // What is left of it would be taken for the next request.
   response.setHeader('Connection', 'close')
   response.once('finish', () => request.socket.destroySoon())
-  throw new Refusal(413, `a request must have no body of more than ${longestBody} bytes`)
+  throw new Refusal(413, `the request body must not exceed ${longestBody} bytes`)
 }
 
 /**
@@ -146,7 +149,7 @@ function refuseBody(request: IncomingMessage, response: ServerResponse): void {
  */
 function refusePages({ method, headers }: IncomingMessage): void {
   if (method === 'GET' || method === 'HEAD' || headers.origin === undefined) return
-  throw new Refusal(403, 'a page in a browser may not steer the server')
+  throw new Refusal(403, 'requests from a browser may not control the server')
 }
 
 /**
@@ -160,6 +163,6 @@ function refuseHost(host: string | undefined, names: readonly string[]): void {
   if (isAddress || name === 'localhost' || names.includes(name)) return
   throw new Refusal(
     421,
-    `this server is not asked for as ${JSON.stringify(name.slice(0, 80))}: name it with statusHosts`,
+    `host name ${JSON.stringify(name.slice(0, 80))} is not allowed: add it to statusHosts`,
   )
 }

@@ -40,7 +40,7 @@ export interface ClientCounts {
   refused: number
 }
 
-const refusal = '{"error":"only root and the user of this server may steer it"}\n'
+const refusal = '{"error":"only root and the owner of this server may control it"}\n'
 
 export type Door = ReturnType<typeof openDoor>
 

@@ -46,8 +46,8 @@ export async function lend(server: Preforker, { number, query }: Asked): Promise
     }, longest)
     await lent.catch(() => {})
     if (!response.headersSent) {
-      const why = inspection.whyClosed || 'it runs no JavaScript now'
-      throw new Refusal(409, `kid ${number} does not open its inspector: ${why}`)
+      const why = inspection.whyClosed || 'it is not running JavaScript right now'
+      throw new Refusal(409, `the inspector of kid ${number} did not open: ${why}`)
     }
     response.end()
   }
@@ -60,7 +60,7 @@ async function inspectionOf(server: Preforker, number: number): Promise<Inspecti
   if (inspection === undefined) {
     throw new Refusal(
       409,
-      `kid ${number} is no program of Node.js, or has a debugger (inspectKids)`,
+      `kid ${number} is not a Node.js process, or has a debugger attached (inspectKids)`,
     )
   }
   // It hangs perhaps, and the parent looks into it too.
@@ -69,6 +69,6 @@ async function inspectionOf(server: Preforker, number: number): Promise<Inspecti
   for (const end = performance.now() + closing; inspection.isBusy && performance.now() < end; ) {
     await delay(10)
   }
-  if (inspection.isBusy) throw new Refusal(409, `somebody looks into kid ${number} already`)
+  if (inspection.isBusy) throw new Refusal(409, `kid ${number} is already being inspected`)
   return inspection
 }

@@ -48,7 +48,7 @@ const place: Kind<string | number, OwnAddress | undefined> = {
     const address = parseListenAddress(String(given), called)
     if (address.tls) refuse(called, 'an address without ?tls', given)
     if (address.kind !== 'fd' && address.kind !== 'handed') return address
-    throw new UsageError(`${called} must be an address to open, not ${show(given)}`)
+    throw new UsageError(`${called} must be an address that preforkd can bind, not ${show(given)}`)
   },
   write: formatListenAddress,
 }
@@ -73,7 +73,7 @@ export const adminRows = {
     kind: controlPlace,
     usually: 'on for the command, off in the library',
     meaning:
-      'The Unix socket through which `preforkd ctl` sees and steers the server: on for the usual place, or a path.',
+      'Unix socket that `preforkd ctl` uses to inspect and control the server: on for the default location, or a path.',
     readers: ['parent'],
     change: 'restart',
     makes: 'socket',
@@ -82,7 +82,7 @@ export const adminRows = {
   status: {
     kind: place,
     default: 'off',
-    meaning: 'Where the server shows its status and metrics over HTTP, to read only.',
+    meaning: 'Address for the read-only status page and metrics over HTTP.',
     readers: ['parent'],
     change: 'restart',
     isForServing: true,
@@ -91,21 +91,21 @@ export const adminRows = {
     kind: choice(['on', 'off']),
     default: 'off',
     meaning:
-      'Whether `status` also shows paths, labels, options, pids and reasons, which may hold secrets.',
+      'Whether `status` also shows request paths, labels, options, pids and reasons, which may contain secrets.',
     readers: ['parent'],
   },
   statusHosts: {
     kind: hosts,
     default: [],
     meaning:
-      'A host name under which clients may ask for `status`, beside addresses and localhost.',
+      'Host name that clients may use to reach `status`, in addition to IP addresses and localhost.',
     readers: ['parent'],
   },
   agent: {
     kind: place,
     default: 'off',
     meaning:
-      "Where HAProxy's agent-check hears which part of its clients the server can take; it needs `weight 100` there.",
+      "Address for HAProxy's agent-check, which reports how much traffic the server can take; set `weight 100` in HAProxy.",
     readers: ['parent'],
     change: 'restart',
     isForServing: true,
@@ -113,7 +113,7 @@ export const adminRows = {
   unreadyAfter: {
     kind: durationOrOff,
     default: 'off',
-    meaning: 'After an overload of this length, `/readyz` says that the server is not ready.',
+    meaning: 'Once an overload has lasted this long, `/readyz` reports not ready.',
     readers: ['parent'],
   },
 } satisfies Rows

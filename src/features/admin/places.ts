@@ -35,15 +35,15 @@ export function makeControlDirectory(): string {
     mkdirSync(directory, { mode: 0o700 })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    if (code !== 'EEXIST') throw new ListenError(`${directory} cannot be made: ${code}`)
+    if (code !== 'EEXIST') throw new ListenError(`cannot create ${directory}: ${code}`)
   }
   // Somebody else may have made it.
   const stats = lstatSync(directory)
-  if (!stats.isDirectory()) throw new ListenError(`${directory} is no directory`)
+  if (!stats.isDirectory()) throw new ListenError(`${directory} is not a directory`)
   if (stats.uid !== process.geteuid?.()) {
     throw new ListenError(`${directory} belongs to another user`)
   }
-  if ((stats.mode & 0o077) !== 0) throw new ListenError(`other users may enter ${directory}`)
+  if ((stats.mode & 0o077) !== 0) throw new ListenError(`${directory} is accessible to other users`)
   return directory
 }
 

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 
 const body = `${JSON.stringify({
   error:
-    'another release of preforkd was installed over that of this server: upgrade it (USR2), or restart it',
+    'a different preforkd version was installed over the one this server runs: upgrade it (USR2), or restart it',
 })}\n`
 
 const head = [

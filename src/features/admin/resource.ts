@@ -49,7 +49,7 @@ export class Refusal extends Error {
 
 /** A kid that is not there. */
 export function gone(number: number): Refusal {
-  return new Refusal(404, `there is no kid ${number}: it has gone, or never was`)
+  return new Refusal(404, `there is no kid ${number}: it has exited, or never existed`)
 }
 
 /** The parent of a kid. @throws Refusal if the kid is not there */

@@ -52,7 +52,7 @@ export function showingResources(collected: Collected, reports: Reports): Resour
       full ? listeners : listeners.map(listenerForStrangers),
     ),
     '/requests': shared(({ requests }, full) => {
-      if (!full) throw new Refusal(403, 'paths of requests are shown only with statusFull')
+      if (!full) throw new Refusal(403, 'request paths are shown only with statusFull')
       return { failed: requests?.failed ?? [], slow: requests?.slow ?? [] }
     }),
     '/options': ({ full }) => {

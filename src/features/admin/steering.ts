@@ -71,7 +71,7 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
     '/kids/N/recycle': ({ number }) => {
       const parent = parentOf(server, number)
       if (isFrozen(parent.state)) {
-        throw new Refusal(409, 'the code on disk was rejected, and a successor would load it')
+        throw new Refusal(409, 'the code on disk was rejected, and a replacement would load it')
       }
       parent.tell({ type: 'recycle', kid: number })
     },

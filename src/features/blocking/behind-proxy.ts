@@ -17,7 +17,7 @@ export function behindProxy(handler: BlockingHandler, trusted: Trusted): Blockin
 
 function receiveHeader(connection: BlockingConnection, trusted: Trusted): void {
   if (!isTrusted(trusted, connection)) {
-    refuse(connection, `${connection.remoteAddress} is not one of trustedProxies`)
+    refuse(connection, `${connection.remoteAddress} is not in trustedProxies`)
   }
   const { timeout } = connection
   const until = performance.now() + headerTimeout
@@ -25,11 +25,12 @@ function receiveHeader(connection: BlockingConnection, trusted: Trusted): void {
   for (;;) {
     connection.timeout = Math.max(0, until - performance.now())
     const more = connection.read()
-    if (more.length === 0) refuse(connection, 'it ended before its PROXY header was complete')
+    if (more.length === 0) refuse(connection, 'it closed before sending a complete PROXY header')
     held = held.length === 0 ? more : Buffer.concat([held, more])
     const parsed = parseProxyHeader(held)
     if (parsed === 'more') continue
-    if ('error' in parsed) refuse(connection, `it begins with no PROXY header: ${parsed.error}`)
+    if ('error' in parsed)
+      refuse(connection, `it did not send a valid PROXY header: ${parsed.error}`)
     connection.timeout = timeout
     connection.unshift(held.subarray(parsed.length))
     tellAddresses(connection, parsed.proxied)

@@ -61,7 +61,7 @@ export class BlockingConnection {
       if (more.length === 0) {
         throw new ConnectionError(
           'ENDED',
-          `the client has ended its side after ${have} of ${count} bytes`,
+          `the client closed its side after ${have} of ${count} bytes`,
         )
       }
       const copied = more.copy(whole, have)
@@ -81,7 +81,7 @@ export class BlockingConnection {
     for (let seen = 0; ; ) {
       const end = this.#rest.indexOf(newline, seen)
       if (end > most || (end === -1 && this.#rest.length > most)) {
-        throw new ConnectionError('TOO_LONG', `the client has sent a line of over ${most} bytes`)
+        throw new ConnectionError('TOO_LONG', `the client sent a line longer than ${most} bytes`)
       }
       if (end !== -1) {
         const line = this.#take(end + 1)
@@ -97,7 +97,8 @@ export class BlockingConnection {
   /** Writes all of it: bytes, or text as UTF-8. Returns when the kernel has it. */
   write(data: Uint8Array | string): void {
     this.#check()
-    if (this.#state !== 'open') throw new Error('write: this side of the connection has ended')
+    if (this.#state !== 'open')
+      throw new Error('write: this side of the connection is already closed')
     const until = this.#deadline
     let bytes = typeof data === 'string' ? Buffer.from(data) : data
     while (bytes.length > 0) {
@@ -212,20 +213,22 @@ export class BlockingConnection {
     if (code === 'EINTR') return
     if (code !== 'EAGAIN' && code !== 'EWOULDBLOCK') {
       const verb = what === 'readable' ? 'reading from' : 'writing to'
-      throw new ConnectionError(code, `${verb} the client has failed: ${code}`)
+      throw new ConnectionError(code, `${verb} the client failed: ${code}`)
     }
     const left = until - performance.now()
     // The kernel's clock may be a little early: one more try ends the wait.
     const wait = Math.min(Math.ceil(Math.max(0, left)), 2 ** 31 - 1)
     if (left <= 0 || waitUntil(this.#fd, what, wait) === 'late') {
-      const did = what === 'readable' ? 'sent' : 'taken'
-      throw new ConnectionTimeout(`the client has ${did} nothing more within ${this.timeout} ms`)
+      const did = what === 'readable' ? 'sent' : 'read'
+      throw new ConnectionTimeout(`the client ${did} nothing for ${this.timeout} ms`)
     }
   }
 
   #check(): void {
     if (this.#state === 'closed') {
-      throw new Error('this connection is over: its handler has returned, or its promise settled')
+      throw new Error(
+        'this connection is closed: its handler has returned, or its promise has settled',
+      )
     }
   }
 }

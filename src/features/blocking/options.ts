@@ -9,24 +9,24 @@ export const blockingRows = {
     kind: choice(['on', 'off']),
     default: 'off',
     meaning:
-      'Whether the handler blocks: it gets a BlockingConnection, and serves one connection after another.',
+      'Whether the handler uses blocking I/O: it gets a BlockingConnection, and serves one connection at a time.',
     readers: ['kid'],
     needs: {
       options: { handler: 'any', protocol: ['tcp', 'scgi'] },
-      why: 'Node.js serves HTTP by events',
+      why: 'HTTP in Node.js needs the event loop',
     },
     excludes: [
       {
         options: ['firstByteTimeout'],
-        why: "a timer cannot run meanwhile, so set the connection's own timeout",
+        why: "timers cannot run while the handler blocks, so set the connection's own timeout",
       },
       {
         options: ['hangTimeout'],
-        why: 'the event loop stands still while such a handler serves, so set connectionTimeout',
+        why: 'a blocking handler always blocks the event loop, so set connectionTimeout instead',
       },
       {
         options: ['allowHalfOpen', 'tcpKeepAlive', 'maxDetached'],
-        why: 'it is for connections that are served by events',
+        why: 'it applies only to non-blocking handlers',
       },
     ],
   },

@@ -64,7 +64,7 @@ export class RequestInput {
       const piece = this.#connection.read(this.#missing)
       this.#since = begunAfter(this.#since, piece.length, performance.now(), leastRate)
       if (piece.length === 0) {
-        throw new ConnectionError('ENDED', `the body ends ${this.#missing} bytes too early`)
+        throw new ConnectionError('ENDED', `the body ended ${this.#missing} bytes too early`)
       }
       this.#missing -= piece.length
       length += piece.length
@@ -180,7 +180,7 @@ function readHeader(connection: BlockingConnection, limits: ScgiLimits, begun: n
     limitNextCall(connection, until)
     const piece = connection.read()
     if (piece.length === 0 && isFirst) return undefined
-    if (piece.length === 0) throw new ConnectionError('ENDED', 'the header ends too early')
+    if (piece.length === 0) throw new ConnectionError('ENDED', 'the header is incomplete')
     const result = parser.feed(piece)
     if (result.type === 'complete') return result
     if (result.type === 'malformed') throw new ConnectionError('MALFORMED', result.reason)

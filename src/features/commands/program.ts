@@ -21,8 +21,8 @@ const killAfter = 500
 
 /** The exit status of the launcher, the shell and env(1) if a program cannot be executed or does not exist. */
 const cannotStart: Readonly<Record<number, string>> = {
-  126: 'it cannot be executed',
-  127: 'there is no such program',
+  126: 'it is not executable',
+  127: 'the command was not found',
 }
 
 /** A command line for the shell, or a program and its arguments. */
@@ -74,7 +74,7 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
       }
       const why = cannotStart[code ?? 0]
       if (why !== undefined) {
-        failed(`${how}, which says that ${why}`)
+        failed(`${how}, which means that ${why}`)
         return
       }
       // A client that leaves early ends its program with SIGPIPE. That is normal, and clients must not be able to fill the

@@ -29,7 +29,7 @@ attachToServers((server) => {
       server.announcer.write(meddlingLine(news, address))
       if (news.code === undefined) return
       // The listener is lost, so stop: a restart opens a new one.
-      const why = 'some kid had shut it down: the server stops'
+      const why = 'a kid shut it down, so the server is stopping'
       server.life.fail(new SystemError(`listening again at ${address}`, news.code, why))
     },
   }
@@ -37,14 +37,14 @@ attachToServers((server) => {
 
 /** Says what was done to a listener, and what came of it. */
 function meddlingLine({ done, code }: Meddled, address: string): LogLine {
-  const what = done.map((each) => whatWasDone[each] ?? `was given another ${each}`).join(', ')
-  const end = code === undefined ? 'put right' : 'that cannot be undone'
+  const what = done.map((each) => whatWasDone[each] ?? `had its ${each} changed`).join(', ')
+  const end = code === undefined ? 'this was repaired' : 'this cannot be repaired'
   const text = `some kid has meddled with the listener ${address}: it ${what}; ${end}`
   return ['error', { done, code }, text]
 }
 
 /** What was done to a listener, in words that follow "it". Otherwise an option has another value. */
 const whatWasDone: { readonly [done in Meddling]?: string } = {
-  shut: 'was shut down, and who waited there was reset',
-  blocking: 'was made to block',
+  shut: 'was shut down, and waiting clients were reset',
+  blocking: 'was set to blocking mode',
 }

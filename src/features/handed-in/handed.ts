@@ -77,7 +77,7 @@ export function parseHanded(env: Environment, pid: number): HandedSocket[] {
         first.source === socket.source
           ? `twice in ${socket.source}`
           : `both in ${first.source} and in ${socket.source}`
-      throw new UsageError(`descriptor ${socket.fd} is ${where}: each socket is handed in once`)
+      throw new UsageError(`descriptor ${socket.fd} is listed ${where}: pass each socket only once`)
     }
     seen.set(socket.fd, socket)
   }
@@ -87,7 +87,7 @@ export function parseHanded(env: Environment, pid: number): HandedSocket[] {
 function fromSystemd(env: Environment, pid: number): HandedSocket[] {
   const meantFor = value(env, 'LISTEN_PID')
   if (meantFor === undefined) return []
-  if (!PID.test(meantFor)) refuse('LISTEN_PID', 'be the number of a process', meantFor)
+  if (!PID.test(meantFor)) refuse('LISTEN_PID', 'be a process ID', meantFor)
   if (Number(meantFor) !== pid) return []
   const text = value(env, 'LISTEN_FDS')
   if (text === undefined) return []

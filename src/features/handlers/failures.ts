@@ -21,11 +21,11 @@ export function whyNotLoaded(error: unknown): string | undefined {
   }
   if (error instanceof SyntaxError && asCommonJs.test(error.message)) {
     const [, file = 'a file'] = /^(.+\.js):\d+$/m.exec(error.stack ?? '') ?? []
-    return `${file} is an ES module, but Node.js takes it for CommonJS: call it .mjs, or write "type": "module" in package.json`
+    return `${file} is an ES module, but Node.js treats it as CommonJS: rename it to .mjs, or set "type": "module" in package.json`
   }
   const { code } = error as NodeJS.ErrnoException
   if (code === 'ERR_UNKNOWN_FILE_EXTENSION' && /\.[cm]?tsx?\b/.test(error.message)) {
-    return `Node.js ${process.versions.node} reads no TypeScript: take 22.18 or later, or install tsx and give --import=tsx`
+    return `Node.js ${process.versions.node} cannot run TypeScript: use 22.18 or later, or install tsx and pass --import=tsx`
   }
   return undefined
 }

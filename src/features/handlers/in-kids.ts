@@ -22,7 +22,7 @@ async function serveModule(kid: OwnKid, { path, protocol }: ServesModule): Promi
   const module = await loadModule(path)
   const speaker = kid.features.find((feature) => feature.speak !== undefined)
   if (speaker === undefined && protocol !== 'tcp')
-    throw new KidError(`this preforkd has no ${protocol}`)
+    throw new KidError(`this build of preforkd does not support ${protocol}`)
   const spoken = (await speaker?.speak?.(module, path)) ?? {
     handler: functionOf(module, path) as Handler,
   }

@@ -28,7 +28,7 @@ export async function loadModule(path: string): Promise<LoadedModule> {
   const { allowHalfOpen, warmRequests } = exported
   if (warmRequests !== undefined && !isRequests(warmRequests)) {
     throw new KidError(
-      `handler ${path} exports warmRequests, but it is no list of requests such as "GET /"`,
+      `handler ${path} exports warmRequests, but it is not a list of requests such as "GET /"`,
     )
   }
   if (allowHalfOpen !== undefined && typeof allowHalfOpen !== 'boolean') {
@@ -52,7 +52,7 @@ export function functionOf(module: LoadedModule, path: string): (...args: never[
   if (typeof module.default === 'function') return module.default as () => unknown
   if (isEmpty(module.default)) {
     throw new KidError(
-      `handler ${path} exports nothing; if it is a program that calls listen(), start it without --handler`,
+      `handler ${path} exports nothing; if it is an app that calls listen(), start it without --handler`,
     )
   }
   throw new KidError(
@@ -87,8 +87,8 @@ async function load(path: string): Promise<unknown> {
     const why = whyUnreadable(path)
     if (why !== undefined) throw new KidError(`handler ${path} ${why}`)
     const explained = whyNotLoaded(error)
-    if (explained !== undefined) throw new KidError(`handler ${path} does not load: ${explained}`)
-    throw new KidError(`handler ${path} does not load: ${firstLine(error)}`, { cause: error })
+    if (explained !== undefined) throw new KidError(`handler ${path} failed to load: ${explained}`)
+    throw new KidError(`handler ${path} failed to load: ${firstLine(error)}`, { cause: error })
   }
 }
 

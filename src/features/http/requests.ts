@@ -21,7 +21,7 @@ export function isOfKid(request: { readonly socket?: Socket }): boolean {
 export function kidOf(request: { readonly socket: Socket }): Kid {
   const kid = (request.socket as Carrier)[kidOfSocket]
   if (kid === undefined) {
-    throw new Error('kidOf: this request has not come by a connection of preforkd')
+    throw new Error('kidOf: this request did not arrive on a preforkd connection')
   }
   return kid
 }

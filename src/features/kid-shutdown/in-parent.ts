@@ -42,7 +42,7 @@ attachToServers((server) => {
       // Until a kid is up, no client can have influenced it. So its exit code is the handler's own.
       const wasUp = server.parent?.state.kids.get(kid)?.slots !== 0
       if (wasUp && !kidsMayStop(server.options)) return
-      const why = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server stops`
+      const why = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`
       server.life.fail(new KidStopError(why))
     },
   }

@@ -88,7 +88,7 @@ attachToServers((server) => {
         if (times === 1 || file === undefined || linkBack(file) || times > 2) continue
         const address = formatListenAddress(listener.address)
         server.log.error(
-          `the file of ${address} has gone, so no client can connect: reload to have it again`,
+          `the file of ${address} has gone, so no client can connect: reload to recreate it`,
         )
       }
     },

@@ -39,8 +39,8 @@ export function heapLine(memory: Memory, kids: number, heapLimit: number | undef
   const fits = heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
   if (heapLimit === undefined || fits === undefined) return ''
   const [heap, all] = [heapLimit, memory.limit].map((bytes) => `${Math.round(bytes / 1e6)} MB`)
-  const grown = `the heap of each of ${kids} kids may grow to ${heap}, and memory has ${all}`
-  const remedy = fits < leastOldSpace ? 'start fewer kids' : `give --max-old-space-size=${fits}`
+  const grown = `the heaps of ${kids} kids may each grow to ${heap}, but total memory is ${all}`
+  const remedy = fits < leastOldSpace ? 'start fewer kids' : `pass --max-old-space-size=${fits}`
   return `${grown}: ${remedy}, or the kernel may kill kids\n`
 }
 
@@ -48,7 +48,7 @@ export function heapLine(memory: Memory, kids: number, heapLimit: number | undef
 function figuresOf(memory: Memory): string {
   const sizes = [memory.limit, takenByOthers(memory), needOfKid(memory)]
   const [all, others, each] = sizes.map((bytes) => `${Math.round(bytes / 1e6)} MB`)
-  return `of ${all} other processes use ${others}, and a kid may need ${each}`
+  return `other processes use ${others} of ${all}, and each kid may need ${each}`
 }
 
 function inKids(count: number): string {

@@ -49,6 +49,6 @@ function refuseWithoutMemory(parent: Parent, { startKids, maxKids }: Options): v
   const room = roomForKids(parent)
   if (room >= wanted) return
   throw new UsageError(
-    `reloadStep all needs memory for ${wanted} more kids, and there is room for ${room}: set it to a number`,
+    `reloadStep all needs memory for ${wanted} more kids, but there is only room for ${room}: set it to a number`,
   )
 }

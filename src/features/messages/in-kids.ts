@@ -26,9 +26,9 @@ export function attach({ inheritance, parts }: OwnKid): KidFeature {
 
 /** Throws Error if there is none, or if the kid may not use it now. */
 function channelFor(kid: KidHandle): Channel {
-  kid.refuseIfWarmed('have messages')
+  kid.refuseIfWarmed('use messages')
   if (channel !== undefined) return channel
-  throw new Error('there are no messages: start the server with messages on')
+  throw new Error('messages are disabled: start the server with messages on')
 }
 
 const members: MessagesOfKid & ThisType<KidHandle> = {

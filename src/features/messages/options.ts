@@ -9,12 +9,12 @@ export const messageRows = {
     kind: choice(['on', 'off']),
     default: 'off',
     appDefault: 'on',
-    meaning: 'Whether the program that runs the server and its kids can send each other messages.',
+    meaning: 'Whether the parent and its kids can exchange messages (IPC).',
     readers: ['parent', 'kid'],
     excludes: [
       {
         options: ['program', 'server'],
-        why: 'only programs of Node.js, or a kid in another language, can take messages',
+        why: 'only Node.js kids and custom kids can receive messages',
       },
     ],
   },

@@ -58,7 +58,7 @@ export class AddedMetrics {
 
   /** Takes what a kid tells. @throws TypeError if it is no list */
   take(kid: number, told: unknown): void {
-    if (!Array.isArray(told)) throw new TypeError('metrics are told as a list')
+    if (!Array.isArray(told)) throw new TypeError('metrics must be sent as an array')
     if (this.#isFull) this.#removeOld()
     const before = this.#told.get(kid)
     const now = new Map<string, Series>()

@@ -58,8 +58,8 @@ export class MetricsOfKids {
       writeMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
     // biome-ignore format: one a line
     return [
-      own('gauge', 'late_kids', 'Kids that did not tell their metrics in time: their last ones count.', this.#awaited.size),
-      own('counter', 'refused_total', 'Metrics and series of handlers that were refused: malformed, or too many.', this.#added.refused),
+      own('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#awaited.size),
+      own('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#added.refused),
       text,
     ].join('')
   }

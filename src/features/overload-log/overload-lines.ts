@@ -9,8 +9,9 @@ export function overloadLine(held: readonly HeldConnection[]): LogLine {
   const oldest = held.map(({ kid, age, label }) => ({ kid, age: Math.round(age), label }))
   const [first] = oldest
   const doing = first?.label ? ` (${first.label})` : ''
-  const what = first && `; the oldest connection is kid ${first.kid}'s, ${first.age} ms old${doing}`
-  const text = `overload begins: connections wait and every slot is taken${what ?? ''}`
+  const what =
+    first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${doing}`
+  const text = `overload begins: all slots are in use and connections are waiting${what ?? ''}`
   return ['warn', { oldest }, text]
 }
 

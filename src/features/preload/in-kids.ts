@@ -32,7 +32,7 @@ async function warmUp({ serve, hooks }: Serving, parts: HandleParts): Promise<vo
   const kid = kidOfRequests(parts, over.signal)
   const run = async () => {
     if (warmRequests.length > 0) {
-      if (!speaksHttp(settings)) throw new Error('warmRequests are only for protocol http')
+      if (!speaksHttp(settings)) throw new Error('warmRequests requires protocol http')
       await answerRequests(serve, warmRequests, kid, over.signal)
     }
     await warm?.(kid)
@@ -41,7 +41,7 @@ async function warmUp({ serve, hooks }: Serving, parts: HandleParts): Promise<vo
     // The other half is for loading the handler and for the other hooks.
     await pTimeout(Promise.race([run(), crash(over.signal)]), {
       milliseconds: settings.readyTimeout / 2,
-      message: 'warming the handler takes longer than half of readyTimeout',
+      message: 'warming up the handler took longer than half of readyTimeout',
     })
   } catch (err) {
     kid.log.warn({ err }, `its first requests may be slow: ${reasonOf(err)}`)
@@ -67,7 +67,7 @@ async function crash(signal: AbortSignal): Promise<never> {
 function kidOfRequests(parts: HandleParts, over: AbortSignal): Kid {
   const refuseIfWarmed = (what: string) => {
     if (over.aborted) return
-    throw new Error(`a kid cannot ${what} while it is warmed: do it in afterFork or setup`)
+    throw new Error(`a kid cannot ${what} during warm-up: do it in afterFork or setup`)
   }
   const later =
     <Given extends unknown[]>(what: string, act: (...given: Given) => void) =>
@@ -103,6 +103,6 @@ async function answerRequests(
     const request = requests[i % requests.length]
     client.write(`${request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
     await Promise.all([once(client, 'close'), closed])
-    if (client.bytesRead === 0) throw new Error(`${request} got no answer`)
+    if (client.bytesRead === 0) throw new Error(`${request} got no response`)
   }
 }

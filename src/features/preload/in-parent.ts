@@ -3,7 +3,7 @@
 import { attachToServers } from '../../parent/server/preforker.js'
 
 const warning =
-  'kids are not copies of one process any more: with preload, too, each loads the handler itself'
+  'kids are not copies of one process any more: each kid loads the handler itself, even with preload'
 
 attachToServers(({ log, options }) => ({
   ready: () => {

@@ -10,7 +10,7 @@ const words: Kind<readonly string[], readonly string[]> = {
   read(given, called) {
     const isWord = (word: unknown) => typeof word === 'string' && !word.includes('\0')
     if (Array.isArray(given) && given.every(isWord)) return [...given]
-    return refuse(called, 'a list of texts', given)
+    return refuse(called, 'a list of strings', given)
   },
   write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
@@ -19,25 +19,25 @@ export const programRows = {
   appArgs: {
     kind: words,
     default: [],
-    meaning: 'An argument for the program given as app.',
+    meaning: 'An argument to pass to app.',
     readers: ['parent'],
-    needs: { options: { app: 'any' }, why: 'no other kid has arguments of its own' },
+    needs: { options: { app: 'any' }, why: 'only app takes arguments' },
   },
   waitReady: {
     kind: choice(['on', 'off']),
     default: 'off',
     meaning:
-      "Whether a kid is up only when the program given as app has called process.send('ready'), as with pm2.",
+      "Whether a kid counts as up only after app has called process.send('ready'), as with pm2.",
     readers: ['parent', 'kid'],
-    needs: { options: { app: 'any' }, why: 'a handler module has setup for that' },
+    needs: { options: { app: 'any' }, why: 'a handler module uses setup instead' },
   },
   waitForWork: {
     kind: choice(['on', 'off']),
     default: 'on',
     meaning:
-      'Whether a draining kid waits for the I/O, child processes and timers that the program given as app has pending after its responses.',
+      'Whether a draining kid waits for the I/O, child processes and timers that app still has pending after its responses.',
     readers: ['kid'],
-    needs: { options: { app: 'any' }, why: 'a handler module has teardown for that' },
+    needs: { options: { app: 'any' }, why: 'a handler module uses teardown instead' },
   },
 } satisfies Rows
 

@@ -43,17 +43,19 @@ export function whyNoProgram(path: string, flags: readonly string[]): string | u
     if (program !== real && !existsSync(program)) return undefined
     // It listens itself too, at a socket for its own use.
     if (tsx.test(program)) {
-      return `${path} runs programs in another process, where preforkd cannot serve them: use preforkd --import=tsx server.ts`
+      return `${path} runs scripts in a child process, where preforkd cannot serve them: use preforkd --import=tsx server.ts`
     }
     const other = otherLanguage.exec(beginningOf(program))?.[1]
     return other === undefined
       ? undefined
-      : `${path} is a script for ${other}, not for Node.js: give the program that it starts, as package.json of its package names it under "bin"`
+      : `${path} is a ${other} script, not a Node.js script: pass the file that it runs, which is listed under "bin" in its package.json`
   } catch (error) {
     const unreadable = whyUnreadable(path)
     if (unreadable !== undefined && unreadable !== isDirectory) return `${path} ${unreadable}`
     const why = reasonOf(error)
     const isEmpty = why === `Cannot find module '${real}'`
-    return isEmpty ? `${path} is a directory without a program` : `${path} cannot be run: ${why}`
+    return isEmpty
+      ? `${path} is a directory without an entry point`
+      : `${path} cannot be run: ${why}`
   }
 }

@@ -24,7 +24,7 @@ export const proxyRows = {
   proxyProtocol: {
     kind: choice(['off', 'required']),
     default: 'off',
-    meaning: 'Whether each connection begins with a header of the PROXY protocol, version 1 or 2.',
+    meaning: 'Whether each connection starts with a PROXY protocol header, version 1 or 2.',
     readers: ['kid'],
     excludes: [
       {
@@ -37,7 +37,7 @@ export const proxyRows = {
     kind: networks,
     default: 'loopback',
     meaning:
-      'The proxies that may name their clients, by PROXY headers or, for the access log, by X-Forwarded-For: addresses, networks such as 10.0.0.0/8, loopback or unix.',
+      'Proxies that are trusted to report client addresses, in PROXY headers or (for the access log) in X-Forwarded-For: addresses, networks such as 10.0.0.0/8, loopback or unix.',
     readers: ['kid'],
   },
 } satisfies Rows

@@ -9,6 +9,6 @@ import { parseVersion2 } from './version-2.js'
  * byte shows it. If the result is `more`, call again with all bytes from the beginning.
  */
 export function parseProxyHeader(bytes: Buffer): Parsed {
-  const error = 'neither PROXY nor the signature of version 2'
+  const error = 'neither PROXY nor the version 2 signature'
   return parseVersion1(bytes) ?? parseVersion2(bytes) ?? { error }
 }

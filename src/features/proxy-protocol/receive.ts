@@ -39,7 +39,7 @@ export function receiveProxyHeader(
       socket.destroy()
       settle(`the connection of ${peer} was closed: ${why}`)
     }
-    const onEnd = () => refuse('it ended before its PROXY header was complete')
+    const onEnd = () => refuse('it closed before sending a complete PROXY header')
     let held: Buffer = Buffer.alloc(0)
     const onReadable = () => {
       const chunk = socket.read() as Buffer | null
@@ -48,7 +48,7 @@ export function receiveProxyHeader(
       const parsed = parseProxyHeader(held)
       if (parsed === 'more') return
       if ('error' in parsed) {
-        refuse(`it begins with no PROXY header: ${parsed.error}`)
+        refuse(`it did not send a valid PROXY header: ${parsed.error}`)
         return
       }
       if (held.length > parsed.length) socket.unshift(held.subarray(parsed.length))
@@ -60,7 +60,7 @@ export function receiveProxyHeader(
       refuse(`its PROXY header was not complete within ${timeout} ms`)
     }, timeout)
     if (!isTrusted(trusted, socket)) {
-      refuse('it is not one of trustedProxies')
+      refuse('it is not in trustedProxies')
       return
     }
     socket.on('readable', onReadable).on('end', onEnd).on('close', onEnd)

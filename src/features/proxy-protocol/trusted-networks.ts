@@ -44,7 +44,7 @@ function addNetwork(addresses: BlockList, entry: string, called: string): void {
 
 function refuse(entry: string, called: string): never {
   throw new UsageError(
-    `${called} must have ${expected}, not ${JSON.stringify(entry.slice(0, 100))}`,
+    `${called} must contain only ${expected}, not ${JSON.stringify(entry.slice(0, 100))}`,
   )
 }
 

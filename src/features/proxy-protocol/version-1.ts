@@ -23,7 +23,7 @@ export function parseVersion1(bytes: Buffer): Parsed | undefined {
     if (!/^( |\r?$)/.test(rest)) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
     return end === -1 ? unfinished(text) : { length, proxied: { kind: 'unknown' } }
   }
-  if (!/^[0-9a-fA-F.: ]*\r?$/.test(rest)) return { error: 'a character that no address has' }
+  if (!/^[0-9a-fA-F.: ]*\r?$/.test(rest)) return { error: 'an invalid character in an address' }
   if (end === -1) return unfinished(text)
   return parseAddresses(rest, beginning === 'PROXY TCP4 ' ? 'IPv4' : 'IPv6', length)
 }
@@ -37,16 +37,16 @@ function parseAddresses(text: string, family: 'IPv4' | 'IPv6', length: number): 
   const [from = '', to = '', fromPort = '', toPort = '', ...others] = text.split(' ')
   if (others.length > 0) return { error: 'more than two addresses and two ports' }
   const source = endpoint(from, fromPort, family)
-  if (typeof source === 'string') return { error: `${source} of the source` }
+  if (typeof source === 'string') return { error: `${source} for the source` }
   const destination = endpoint(to, toPort, family)
-  if (typeof destination === 'string') return { error: `${destination} of the destination` }
+  if (typeof destination === 'string') return { error: `${destination} for the destination` }
   return { length, proxied: { kind: 'tcp', family, source, destination } }
 }
 
 /** Returns the address and port, or what is wrong with them. */
 function endpoint(address: string, port: string, family: 'IPv4' | 'IPv6'): Endpoint | string {
-  if (!(family === 'IPv4' ? isIPv4 : isIPv6)(address)) return `no ${family} address`
-  if (!/^(0|[1-9]\d{0,4})$/.test(port) || Number(port) > 65_535) return 'no port'
+  if (!(family === 'IPv4' ? isIPv4 : isIPv6)(address)) return `an invalid ${family} address`
+  if (!/^(0|[1-9]\d{0,4})$/.test(port) || Number(port) > 65_535) return 'an invalid port'
   if (family === 'IPv4') return { address, port: Number(port) }
   // An IPv6 address can be written in many ways. Use that of node:net, so that programs can compare addresses.
   return { address: new SocketAddress({ address, family: 'ipv6' }).address, port: Number(port) }

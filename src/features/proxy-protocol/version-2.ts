@@ -51,7 +51,7 @@ export function parseVersion2(header: Buffer): Parsed | undefined {
   // Without a family or a transport, the length of the addresses is unknown.
   const isKnown = !isLocal && family !== 0 && transport !== 0
   const addresses = isKnown ? (addressBytes[family] as number) : 0
-  if (length < fixedBytes + addresses) return { error: 'no room for its addresses' }
+  if (length < fixedBytes + addresses) return { error: 'too short for its addresses' }
   if (header.length < length) return 'more'
   if (!isKnown) return { length, proxied: { kind: 'unknown' } }
   const error = checkExtras(header.subarray(0, length), fixedBytes + addresses)
@@ -88,10 +88,10 @@ function addressIn(bytes: Buffer): string {
 function checkExtras(header: Buffer, start: number): string | undefined {
   let checksumAt: number | undefined
   for (let at = start; at < header.length; ) {
-    if (at + 3 > header.length) return 'an extra that is cut off'
+    if (at + 3 > header.length) return 'a truncated TLV'
     const value = at + 3
     const bytes = header.readUInt16BE(at + 1)
-    if (value + bytes > header.length) return 'an extra longer than the header'
+    if (value + bytes > header.length) return 'a TLV longer than the header'
     if (header[at] === crcType) {
       if (bytes !== 4) return `a checksum of ${bytes} bytes`
       if (checksumAt !== undefined) return 'two checksums'

@@ -22,14 +22,14 @@ export function formatCgiHeader(status: number | string, headers: CgiHeaders): s
   for (const [name, given] of Object.entries(headers)) {
     if (given === undefined) continue
     if (!token.test(name)) {
-      throw new TypeError(`the name of a response header is not a token: ${JSON.stringify(name)}`)
+      throw new TypeError(`invalid response header name: ${JSON.stringify(name)}`)
     }
     if (name.toLowerCase() === 'status') {
-      throw new TypeError('the status of a response is given as status, not as a header')
+      throw new TypeError('set the response status with status, not with a header')
     }
     for (const value of Array.isArray(given) ? given : [given]) {
       if (!['string', 'number'].includes(typeof value) || forbidden.test(String(value))) {
-        throw new TypeError(`the response header ${name} has a value that cannot be sent`)
+        throw new TypeError(`invalid value for response header ${name}`)
       }
       text += `${name}: ${value}\r\n`
     }
@@ -42,6 +42,6 @@ function statusLine(status: number | string): string {
     typeof status === 'number' ? `${status} ${STATUS_CODES[status] ?? 'Unknown'}` : String(status)
   if (/^[2-5]\d\d( |$)/.test(text) && !forbidden.test(text)) return text
   throw new TypeError(
-    `the status of a response is not like 200 or "200 OK": ${JSON.stringify(status)}`,
+    `the response status must look like 200 or "200 OK", not ${JSON.stringify(status)}`,
   )
 }

@@ -62,7 +62,8 @@ export class HeaderParser {
     this.#filled += copied
     at += copied
     if (this.#filled < this.#length || at === piece.length) return incomplete
-    if (piece[at] !== COMMA) return { type: 'malformed', reason: 'no comma ends the header' }
+    if (piece[at] !== COMMA)
+      return { type: 'malformed', reason: 'the header does not end with a comma' }
     const fields = parseFields(this.#header, this.#limits.maxHeaders)
     if (typeof fields === 'string') return { type: 'malformed', reason: fields }
     return { type: 'complete', ...fields, rest: piece.subarray(at + 1) }
@@ -122,6 +123,6 @@ function parseFields(
     if (!Number.isSafeInteger(contentLength)) return 'CONTENT_LENGTH is too large'
   }
   if (contentLength === undefined) return 'CONTENT_LENGTH is missing'
-  if (env.SCGI !== '1') return 'there is no header SCGI with the value 1'
+  if (env.SCGI !== '1') return 'the header SCGI is missing or not 1'
   return { env, contentLength }
 }

@@ -71,6 +71,6 @@ function time(options: ScgiOptions, name: keyof ScgiOptions): number {
   if (value === 0 || value === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
   if (typeof value === 'number' && value >= 1 && value <= MAX_DURATION) return value
   throw new UsageError(
-    `${name} must be milliseconds from 1 to ${MAX_DURATION}, or 0 for off, not ${value}`,
+    `${name} must be a number of milliseconds from 1 to ${MAX_DURATION}, or 0 for off, not ${value}`,
   )
 }

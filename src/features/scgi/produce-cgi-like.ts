@@ -37,7 +37,7 @@ export function produceCgiLike(respond: CgiLike): Produce {
     }
     const isWhole = body === undefined || typeof body === 'string' || body instanceof Uint8Array
     if (!isWhole && typeof body?.[Symbol.asyncIterator] !== 'function') {
-      throw new TypeError('the body of a response is not a string, bytes or a stream')
+      throw new TypeError('the response body must be a string, bytes or a stream')
     }
     const existing = Object.entries(headers).filter(([, value]) => value !== undefined)
     const given = new Set(existing.map(([name]) => name.toLowerCase()))

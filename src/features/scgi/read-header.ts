@@ -37,12 +37,12 @@ export function readHeader(
       if (result.rest.length > 0) socket.unshift(result.rest)
     }
     const onEnd = () => {
-      const cut = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header ends too early')
+      const cut = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
       settle(begun ? cut : undefined)
     }
     const onClose = () => settle(undefined)
     const onTimeout = () => {
-      const message = `the header was not there within ${patience} ms`
+      const message = `the header did not arrive within ${patience} ms`
       settle(new ScgiClientError('ERR_SCGI_HEADERS_TIMEOUT', message))
     }
     const timer = Number.isFinite(patience) ? setTimeout(onTimeout, patience) : undefined

@@ -72,7 +72,7 @@ export class RequestBody extends Readable {
 
   readonly #onShort = (): void => {
     const came = this.#length - this.#missing
-    const message = `the body ends after ${came} of ${this.#length} bytes`
+    const message = `the body ended after ${came} of ${this.#length} bytes`
     this.destroy(new ScgiClientError('ERR_SCGI_SHORT_BODY', message))
   }
 
@@ -89,7 +89,7 @@ export class RequestBody extends Readable {
       if (Number.isFinite(left)) this.#timer = setTimeout(() => this.#look(), left)
       return
     }
-    const message = `the client was waited for too long after ${this.#length - this.#missing} of ${this.#length} bytes of the body`
+    const message = `timed out after receiving ${this.#length - this.#missing} of ${this.#length} bytes of the body`
     this.destroy(new ScgiClientError('ERR_SCGI_REQUEST_TIMEOUT', message))
   }
 

@@ -41,7 +41,7 @@ export class Response extends Writable {
     // Node.js restarts this timeout whenever the client takes any part of the buffered data.
     socket.setTimeout(timeout, () => {
       if (socket.writableLength === 0) return
-      const message = `the client took nothing for ${timeout} ms`
+      const message = `the client read nothing for ${timeout} ms`
       onStuck()
       this.destroy(new ScgiClientError('ERR_SCGI_SEND_TIMEOUT', message))
     })
@@ -92,7 +92,7 @@ export class Response extends Writable {
     // The response is already destroyed, by this class or by the handler. There is nothing to report.
     if (this.writableFinished || this.destroyed) return
     const why = cause === undefined ? '' : `: ${reasonOf(cause)}`
-    const message = `the connection closed before the response was whole${why}`
+    const message = `the connection closed before the response was complete${why}`
     this.destroy(new ScgiClientError('ERR_SCGI_CLIENT_GONE', message, { cause }))
   }
 }

@@ -9,7 +9,7 @@ export const slowRows = {
     kind: durationOrOff,
     default: 'off',
     meaning:
-      'A request of HTTP or SCGI that takes longer gets a line in the log, which says what its kid does (Linux).',
+      'Log HTTP and SCGI requests that take longer than this, with what their kid is doing (Linux).',
     readers: ['parent', 'kid'],
   },
 } satisfies Rows

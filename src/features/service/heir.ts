@@ -81,7 +81,7 @@ export class Heir {
     try {
       await pTimeout(this.#answer, {
         milliseconds: patience,
-        message: `the new parent was not up within ${patience} ms`,
+        message: `the new parent did not start within ${patience} ms`,
       })
     } catch (error) {
       // The new parent may hold things such as the lock of the pid file. They are free only when it has ended.
@@ -131,7 +131,8 @@ function answerOf(heir: ChildProcess, readFd: number): Promise<void> {
       const how = signal === null ? `with exit code ${code}` : `by ${signal}`
       // Releases from before the first one cannot read what is left to them, and never say why they end.
       if (why === '' && signal === null) {
-        why = ': standard error says why; if its release is too old for this, restart the server'
+        why =
+          ': see standard error for the cause; if that release is too old for an upgrade, restart the server'
       }
       reject(new Error(`the new parent ended ${how} before it was up${why}`))
     })

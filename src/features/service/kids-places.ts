@@ -17,7 +17,7 @@ export function kidsPlacesWarning(
     const isOwn = stats !== undefined && mayWrite(stats, identity)
     const by = isOwn ? path : openTo(path, identity)
     if (by === undefined) continue
-    return `kids could become root: their user ${JSON.stringify(options.user)} may write to ${by}, and the parent goes by ${path}`
+    return `kids could become root: their user ${JSON.stringify(options.user)} can write to ${by}, and the parent relies on ${path}`
   }
   return undefined
 }

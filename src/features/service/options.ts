@@ -18,7 +18,7 @@ export const serviceRows = {
     kind: choice(['auto', 'on', 'off'], '[auto|on|off]'),
     default: 'auto',
     meaning:
-      'Whether USR2 may replace the parent; auto means unless a known supervisor would start a second server.',
+      'Whether USR2 may replace the parent; auto allows it unless a known supervisor would start a second server.',
     readers: ['command'],
   },
 } satisfies Rows

@@ -99,7 +99,7 @@ export class PidFile {
     if (at === to) return
     refuseHeld(to)
     try {
-      if (!isThere(this.#file)) throw new UsageError('somebody has put another in its place')
+      if (!isThere(this.#file)) throw new UsageError('it was replaced by another file')
       renameSync(at, to)
       this.#file = { ...this.#file, path: to }
     } catch (error) {
@@ -116,12 +116,12 @@ function refuseHeld(path: string): void {
     const buffer = Buffer.alloc(32)
     const text = buffer.toString('latin1', 0, readSync(fd, buffer, 0, buffer.length, 0))
     if (!/^(\d{1,10}\n?)?$/.test(text)) {
-      throw new UsageError(`${nameOf(path)} cannot be used: it holds something that is no pid`)
+      throw new UsageError(`${nameOf(path)} cannot be used: it does not contain a pid`)
     }
     // If the file system has no locks, the pid may belong to any process by now.
     if (isLocked(fd, Number(text))) {
       throw new UsageError(
-        `${nameOf(path)} is held by a running server, whose pid is ${text.trim() || 'not written yet'}`,
+        `${nameOf(path)} is locked by a running server, whose pid is ${text.trim() || 'not written yet'}`,
       )
     }
   } finally {

@@ -177,7 +177,7 @@ export class Service {
    */
   upgrade(): Promise<void> {
     const { changes } = this.server.reloads
-    if (changes.isAsked('reload')) this.server.log.info('upgrade: waits for the reload to end')
+    if (changes.isAsked('reload')) this.server.log.info('upgrade: waiting for the reload to finish')
     return changes.ask('upgrade', () => this.#upgrade.run(this.files(), this.#pidFile))
   }
 
@@ -221,7 +221,7 @@ export class Service {
       const options = await this.#read()
       // Reading the options takes a moment. The server may have been parked or told to stop meanwhile.
       if (signal.aborted) return
-      if (server.isEnding) throw new UsageError('the server stops')
+      if (server.isEnding) throw new UsageError('the server is stopping')
       await server.reloads.make(options, signal, mode)
       this.#adopt(before, server.options)
     } catch (error) {
@@ -238,7 +238,7 @@ export class Service {
     const { log } = this.server
     const changed = unchangeable('restart', before, after).map(({ name }) => name)
     if (changed.length > 0) {
-      log.warn(`a reload does not change ${changed.join(', ')}: that takes a restart`)
+      log.warn(`a reload does not change ${changed.join(', ')}: that requires a restart`)
     }
     if (after.log === undefined) log.level = after.logLevel
   }

@@ -45,17 +45,17 @@ export interface Start {
  */
 export function whoAwaits({ pid, startedBy, env, lookAt }: Start): string | undefined {
   if (env[supervisedName] !== undefined) {
-    return 'the process that runs several servers would take this one for ended; reload with HUP'
+    return 'the process that manages several servers would assume that this one has exited; reload with HUP'
   }
   // systemd follows the new parent, but only if it is told.
   if (env.NOTIFY_SOCKET) return undefined
   if (env.SYSTEMD_EXEC_PID === `${pid}`) {
-    return 'systemd would take the service for ended; set Type=notify in its unit'
+    return 'systemd would assume that the service has exited; set Type=notify in its unit'
   }
   const name = startedBy === undefined ? undefined : supervisorOf(startedBy, lookAt)
   if (name === undefined) return undefined
-  const then = restarting.includes(name) ? 'start a second server' : 'end with this process'
-  return `${name} would ${then}; reload with HUP, or start with --upgrade if it may do so`
+  const then = restarting.includes(name) ? 'start a second server' : 'exit with this process'
+  return `${name} would ${then}; reload with HUP, or start with --upgrade to allow it anyway`
 }
 
 /**

@@ -42,10 +42,10 @@ export class Upgrade {
     const { pid, ppid } = process
     const { upgrade } = this.#server.options
     if (pid === 1) {
-      return 'no upgrade as process 1: its end would end the container; replace the container'
+      return 'no upgrade as process 1: its exit would stop the container; replace the container instead'
     }
     if (upgrade === 'on') return undefined
-    if (upgrade === 'off') return 'no upgrade: it is off, by the option upgrade'
+    if (upgrade === 'off') return 'no upgrade: the option upgrade is off'
     // An orphan has been adopted by a process that does not know it.
     const startedBy = ppid === this.#startedBy ? ppid : undefined
     const why = whoAwaits({ pid, startedBy, env: this.#env, lookAt })
@@ -59,7 +59,7 @@ export class Upgrade {
   async run(files: readonly string[], pidFile: PidFile | undefined): Promise<void> {
     const server = this.#server
     // The upgrade may have waited for a reload.
-    if (server.isEnding) throw new UsageError('the server stops')
+    if (server.isEnding) throw new UsageError('the server is stopping')
     const { refusal } = this
     if (refusal !== undefined) {
       server.log.error(refusal)
@@ -69,7 +69,7 @@ export class Upgrade {
       await this.#handOver(files, pidFile)
     } catch (error) {
       pidFile?.takeBack()
-      const then = server.isEnding ? '' : '; this parent goes on'
+      const then = server.isEnding ? '' : '; this parent keeps serving'
       server.log.error(`upgrade failed: ${reasonOf(error)}${then}`)
       if (this.#hasVacated && !server.isEnding) void this.#restartKids().catch(() => {})
       throw error
@@ -95,8 +95,8 @@ export class Upgrade {
     const server = this.#server
     // The new parent would look for a configuration file anew, and perhaps find none and start without.
     const gone = files.find((file) => !existsSync(file))
-    if (gone !== undefined) throw new UsageError(`${gone} has gone since the start`)
-    server.log.info('upgrade: starts a new parent')
+    if (gone !== undefined) throw new UsageError(`${gone} was removed after the server started`)
+    server.log.info('upgrade: starting a new parent')
     await Promise.all(server.life.prepare('upgrade'))
     pidFile?.handOver()
     const { nextKid = 1 } = server.parent?.state.numbers ?? {}
@@ -113,7 +113,7 @@ export class Upgrade {
     await heir.up(readyTimeout + startOfHeir + (isInPlace ? leaveTimeout : 0))
     if (server.isEnding) {
       await this.end(true)
-      throw new Error('this server was told to stop meanwhile')
+      throw new Error('this server was stopped in the meantime')
     }
     server.log.info({ heir: heir.pid }, `upgrade: the new parent is up, pid ${heir.pid}`)
     this.#notify?.mainPid(heir.pid)
@@ -125,7 +125,9 @@ export class Upgrade {
     const server = this.#server
     if (!isInPlace || server.isEnding) return
     this.#hasVacated = true
-    server.log.info('upgrade: kids leave before the new ones start, because reloadStep is 0')
+    server.log.info(
+      'upgrade: draining the old kids before the new ones start, because reloadStep is 0',
+    )
     await server.vacate()
   }
 

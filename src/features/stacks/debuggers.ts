@@ -19,7 +19,7 @@ export function debuggerWarning({ inspectKids }: Options): string | undefined {
   if (inspectKids === undefined) return undefined
   const { host, port } = inspectKids
   if (/^(127\.[\d.]+|localhost|\[::1\])$/.test(host)) return undefined
-  return `inspectKids opens debuggers on ${host}:${port} and the ports after it: whoever reaches them can run any code in kids`
+  return `inspectKids opens debuggers on ${host}:${port} and the ports after it: anyone who can connect to them can run code in your kids`
 }
 
 /** The kid itself reports where its debugger listens. The messages of Node.js would be warnings in the log. */

@@ -56,7 +56,7 @@ export class Stacks implements Attached {
     const { found } = inspection ?? {}
     const heardAt = this.#server.parent?.state.kids.get(kid)?.heardAt ?? 0
     if (found === undefined || found.at <= heardAt) {
-      return inspection && { missed: '; no stack was taken' }
+      return inspection && { missed: '; no stack trace is available' }
     }
     const { stack, call } = found
     return { stack, where: stack.length > 0 ? `in ${guiltyOf(stack)}` : call }

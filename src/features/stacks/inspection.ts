@@ -53,7 +53,7 @@ export class Inspection {
   /** Why the inspector did not open, in words that follow a colon; empty if the kid opens it once JavaScript runs. */
   get whyClosed(): string {
     const { othersAt } = this.notices
-    if (othersAt !== undefined) return `it is open already, at ${othersAt}`
+    if (othersAt !== undefined) return `it is already open at ${othersAt}`
     return this.#isRefused ? 'Node.js does not allow it' : ''
   }
 

@@ -96,7 +96,8 @@ export class InspectorClient {
     if (answer?.id === undefined || question === undefined) return
     this.#questions.delete(answer.id)
     if (answer.error === undefined) question.resolve(answer.result)
-    else question.reject(new SystemError('asking the inspector', answer.error.message ?? 'failed'))
+    else
+      question.reject(new SystemError('querying the inspector', answer.error.message ?? 'failed'))
   }
 }
 
@@ -111,5 +112,5 @@ export function parsed(data: Buffer): Answer | undefined {
 }
 
 function gone(): SystemError {
-  return new SystemError('asking the inspector', 'ECONNRESET')
+  return new SystemError('querying the inspector', 'ECONNRESET')
 }

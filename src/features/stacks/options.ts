@@ -33,7 +33,7 @@ export const debuggerRows = {
     kind: debuggerPlace,
     default: 'off',
     meaning:
-      'Give each of our own kids a debugger on a port of its own, from 127.0.0.1:9229 on if no place is given.',
+      'Open a debugger in each Node.js kid, on consecutive ports starting at the given address or at 127.0.0.1:9229.',
     readers: ['parent'],
     excludes: onlyOfNode,
     isForServing: true,

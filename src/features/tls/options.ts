@@ -7,31 +7,30 @@ import type { Rows } from '../../options/row.js'
 
 const certificate = {
   options: { tlsCert: 'any' },
-  why: 'without a certificate, no client can speak TLS',
+  why: 'TLS needs a certificate',
 } as const
 
 export const tlsRows = {
   tlsCert: {
     kind: paths('a certificate'),
-    meaning:
-      'File with a certificate and those that lead to its root (PEM); of several, a client gets the one for the name it asks for.',
+    meaning: 'Certificate chain file (PEM). If you give several, SNI selects one for each client.',
     readers: ['parent'],
     excludes: [
       {
         options: ['app'],
-        why: 'the program encrypts by itself, as with https.createServer',
+        why: 'an app sets up TLS itself, for example with https.createServer',
       },
       {
         options: ['program', 'kid', 'server'],
-        why: 'preforkd encrypts only for a handler module',
+        why: 'preforkd terminates TLS only for a handler module',
       },
-      { options: ['blocking'], why: 'Node.js encrypts by events' },
+      { options: ['blocking'], why: 'TLS in Node.js needs the event loop' },
     ],
   },
   tlsKey: {
     kind: paths('a private key'),
-    usually: 'the file of tlsCert',
-    meaning: 'File with the private key (PEM); one for each tlsCert, in the same order.',
+    usually: 'the tlsCert file',
+    meaning: 'Private key file (PEM); one for each tlsCert, in the same order.',
     readers: ['parent'],
     needs: certificate,
   },
@@ -39,16 +38,16 @@ export const tlsRows = {
     kind: choice(['off', 'ask', 'require']),
     default: 'off',
     meaning:
-      'Whether clients are asked for a certificate, and refused without a good one (require) or not (ask).',
+      'Whether to request a client certificate (mTLS): require rejects clients without a valid one, ask does not.',
     readers: ['kid'],
     needs: {
       options: { tlsCert: 'any', tlsCa: 'any' },
-      why: 'it must be known who signs the certificates of clients',
+      why: 'client certificates must be verified against a CA',
     },
   },
   tlsCa: {
-    kind: path('FILE', 'certificates that sign those of clients'),
-    meaning: 'File with the certificates that sign those of clients (PEM).',
+    kind: path('FILE', 'CA certificates'),
+    meaning: 'File with the CA certificates that verify client certificates (PEM).',
     readers: ['parent'],
     needs: {
       options: { tlsClients: ['ask', 'require'] },
@@ -58,7 +57,7 @@ export const tlsRows = {
   handshakeTimeout: {
     kind: duration,
     default: '10s',
-    meaning: 'How long a client may take until it is ready to speak TLS.',
+    meaning: 'Timeout for the TLS handshake.',
     readers: ['kid'],
     needs: certificate,
   },
@@ -71,19 +70,19 @@ declare module '../../options/registry.js' {
 addOptions(tlsRows, 'trustedProxies', [
   {
     options: ['tlsCert'],
-    rule: 'only with an address with `?tls` in `listen`, and such an address only with it',
+    rule: 'requires an address with `?tls` in `listen`, and vice versa',
     broken({ tlsCert, listen = [], app }) {
       const secure = (listen as Options['listen']).find(({ tls }) => tls)
       if (secure === undefined) {
         return tlsCert === undefined
           ? undefined
-          : 'tlsCert must come with an address like "0.0.0.0:443?tls" in listen: no client speaks TLS at the others'
+          : 'tlsCert requires an address like "0.0.0.0:443?tls" in listen: other addresses do not use TLS'
       }
       const written = `listen ${show(writeListenAddress(secure))}`
       if (app !== undefined)
-        return `${written} and app contradict each other: the program encrypts by itself, as with https.createServer`
+        return `${written} and app cannot be combined: an app sets up TLS itself, for example with https.createServer`
       return tlsCert === undefined
-        ? `${written} must come with tlsCert: without a certificate, no client can speak TLS`
+        ? `${written} requires tlsCert: TLS needs a certificate`
         : undefined
     },
   },
@@ -96,7 +95,7 @@ addOptions(tlsRows, 'trustedProxies', [
       )
       return keys === undefined || keys === certs
         ? undefined
-        : `tlsKey must have a file for each of tlsCert, ${certs} and not ${keys}: each certificate has a key of its own`
+        : `tlsKey must have one file per tlsCert, ${certs} instead of ${keys}: each certificate needs its own key`
     },
   },
 ])

@@ -26,7 +26,7 @@ export const watchRows = {
     kind: watched,
     default: 'off',
     meaning:
-      'While developing: reload when the configuration changes, or a file that kids have loaded. PATH adds another file, or a folder.',
+      'For development: reload when the configuration or a file loaded by kids changes. PATH adds another file or directory.',
     readers: ['parent', 'kid', 'command'],
   },
 } satisfies Rows

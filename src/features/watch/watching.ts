@@ -15,8 +15,8 @@ const mostMissing = 20
 
 /** What the user has none left of, by the error of inotify(7). */
 const spent: Readonly<Record<string, string>> = {
-  EMFILE: 'the user has no inotify instance left (fs.inotify.max_user_instances)',
-  ENOSPC: 'the user has no inotify watch left (fs.inotify.max_user_watches)',
+  EMFILE: 'the inotify instance limit was reached (fs.inotify.max_user_instances)',
+  ENOSPC: 'the inotify watch limit was reached (fs.inotify.max_user_watches)',
 }
 
 export interface WatchWishes {
@@ -130,7 +130,7 @@ export class Watching {
   #watch(directory: string): void {
     if (this.#watchers.has(directory) || this.#watchers.size >= mostDirectories) return
     const onEvent = (name: string | null) => this.#onEvent(directory, name)
-    let why: string | undefined = `${directory} is on a disk of another machine`
+    let why: string | undefined = `${directory} is on a network file system`
     try {
       if (!isRemote(directory)) {
         const watcher = watch(directory, (_, name) => onEvent(name))

@@ -75,7 +75,9 @@ async function serve(kid: OwnKid): Promise<void> {
   const server = features.find((feature) => feature.serve !== undefined)
   const service = await server?.serve?.()
   if (service === undefined) {
-    throw new KidError(`this preforkd has no kids for ${inheritance.settings.serves.kind}`)
+    throw new KidError(
+      `this build of preforkd does not support ${inheritance.settings.serves.kind}`,
+    )
   }
   kid.service = service
   kid.loop.commands.ref()

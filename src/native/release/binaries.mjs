@@ -27,11 +27,12 @@ export function faultsOfElf(path, machine, inMusl) {
   if (foreign.length > 0) faults.push(`needs ${foreign}`)
 
   const symbols = [...stdout.matchAll(/ (GLOBAL|WEAK) +DEFAULT +(\w+) (\w+)(?:@GLIBC_([\d.]+))?/g)]
-  if (!symbols.some(([, , at, name]) => at !== 'UND' && name === entry)) faults.push('is no addon')
+  if (!symbols.some(([, , at, name]) => at !== 'UND' && name === entry))
+    faults.push('is not an addon')
   for (const [, binding, at, name, version] of symbols) {
     if (at !== 'UND' || binding === 'WEAK' || fromNode.test(name)) continue
-    if (!inMusl(name)) faults.push(`needs ${name}, which musl has not`)
-    if (version === undefined) faults.push(`needs ${name}, which glibc 2.17 has not`)
+    if (!inMusl(name)) faults.push(`needs ${name}, which musl lacks`)
+    if (version === undefined) faults.push(`needs ${name}, which glibc 2.17 lacks`)
     else if (Number(version.split('.')[1]) > 17) faults.push(`needs glibc ${version} for ${name}`)
   }
   return faults
@@ -62,6 +63,6 @@ export function faultsOfMachO(path, machine) {
   if (foreign.length > 0) faults.push(`needs ${foreign}`)
   // Apple's processors refuse code without a signature; that of the linker is enough.
   if (!signed && machine.endsWith('arm64')) faults.push('is not signed')
-  if (isAddon(path) && !bytes.includes(`_${entry}\0`)) faults.push('is no addon')
+  if (isAddon(path) && !bytes.includes(`_${entry}\0`)) faults.push('is not an addon')
   return faults
 }

@@ -40,7 +40,7 @@ function zigLibraryFolder() {
   console.error(
     error?.code === 'ENOENT'
       ? 'cross-compiling needs zig on the PATH (conda-forge has it); for this machine alone, npm pack is enough'
-      : `zig env does not name the folder of its libraries: ${error?.message ?? stderr.trim()}`,
+      : `zig env did not report its library directory: ${error?.message ?? stderr.trim()}`,
   )
   process.exit(1)
 }

@@ -17,7 +17,7 @@ const works = (name) => name && spawnSync(name, ['--version'], { stdio: 'ignore'
 const missing = Object.keys(tools).filter((tool) => !tools[tool].some(works))
 if (missing.length > 0) {
   console.error(
-    `preforkd is built from its sources here, which takes a C compiler, make and python3; missing: ${missing.join(', ')}`,
+    `preforkd must be built from source here, which requires a C compiler, make and python3; missing: ${missing.join(', ')}`,
   )
   process.exit(1)
 }

@@ -42,7 +42,7 @@ export const acceptingRows = {
     // Such programs are written for one process that waits for many things at once.
     appDefault: 100,
     meaning:
-      'How many connections a kid serves at once. For app, it is a limit only if you set it.',
+      'Maximum number of concurrent connections per kid. For app, it is a hard limit only if you set it.',
     readers: ['core', 'kid'],
     excludedBy: [notOfServers],
   },
@@ -50,14 +50,13 @@ export const acceptingRows = {
     kind: choice(['warm', 'fair']),
     default: 'warm',
     meaning:
-      'Which of the least loaded kids comes first: the one idle for the shortest time (warm) or the longest (fair).',
+      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair).',
     readers: ['core'],
   },
   maxOrders: {
     kind: integer(1, 10_000),
     usually: 'no limit',
-    meaning:
-      'How many orders to accept may be open at once for a listener; 1 is the classic round.',
+    meaning: 'Maximum number of unanswered accept orders per listener; 1 gives the classic round.',
     readers: ['core', 'kid'],
     excludedBy: [notOfServers],
   },
@@ -65,22 +64,26 @@ export const acceptingRows = {
     kind: durationOrNever,
     // An answer takes well under 1 ms.
     default: '5ms',
-    meaning: 'After this time without an answer, an order no longer holds up its listener.',
+    meaning:
+      'If a kid does not answer an accept order within this time, other kids are ordered instead.',
     readers: ['core', 'kid'],
-    shorterThan: { option: 'acceptTimeout', why: 'an order is late before its kid is killed' },
+    shorterThan: {
+      option: 'acceptTimeout',
+      why: 'an order must count as late before its kid is killed',
+    },
   },
   standingOrders: {
     kind: choice(['on', 'off']),
     default: 'on',
     meaning:
-      'If every kid is busy and connections wait, give kids their next orders ahead of time.',
+      'When all kids are busy and connections are waiting, send kids their next accept orders in advance.',
     readers: ['core'],
     excludedBy: [notOfServers],
   },
   overload: {
     kind: choice(['graceful', 'abrupt']),
     default: 'graceful',
-    meaning: 'If every slot is taken, let connections wait (graceful) or close them (abrupt).',
+    meaning: 'When all slots are in use, let connections wait (graceful) or close them (abrupt).',
     readers: ['core', 'kid'],
     excludedBy: [notOfServers],
   },
@@ -95,10 +98,11 @@ export const acceptingRows = {
   shedAfter: {
     kind: durationOrOff,
     default: 'off',
-    meaning: 'In graceful overload, close connections that have waited longer than this.',
+    meaning:
+      'Load shedding: in graceful overload, close connections that have waited longer than this.',
     readers: ['core', 'kid'],
     excludes: [
-      { options: ['overload'], why: 'abrupt closes at once, so nothing waits to be shed' },
+      { options: ['overload'], why: 'abrupt closes connections immediately, so none ever waits' },
     ],
     excludedBy: [notOfServers],
   },
@@ -106,7 +110,7 @@ export const acceptingRows = {
     kind: reply,
     usually: 'nothing',
     meaning:
-      'What a connection gets before it is shed: `http` for a 503 with Retry-After, or any other text.',
+      'What to send before a connection is shed: `http` for a 503 with Retry-After, or any other text.',
     readers: ['parent'],
     excludedBy: [notOfServers],
   },
@@ -114,7 +118,7 @@ export const acceptingRows = {
     kind: duration,
     // The value of the essay.
     default: '1s',
-    usually: '1s, but hangTimeout for kids that block',
+    usually: '1s, but hangTimeout for blocked kids',
     meaning: 'A kid that does not answer an order within this time is killed.',
     readers: ['core'],
   },
@@ -123,13 +127,13 @@ export const acceptingRows = {
     // pm2 has 3 s, and puma 60 s.
     default: '10s',
     meaning:
-      'A kid that is not up within this time after its spawn is killed. For app, it is a limit only if you set it.',
+      'A kid that does not start within this time is killed. For app, it is a limit only if you set it.',
     readers: ['core', 'kid'],
   },
   connectionTimeout: {
     kind: durationOrOff,
     default: 'off',
-    meaning: 'A connection may hold its slot this long.',
+    meaning: 'Maximum time that a connection may hold its slot.',
     readers: ['core', 'kid'],
     excludedBy: [notOfServers],
   },
@@ -137,9 +141,9 @@ export const acceptingRows = {
     kind: durationOrOff,
     // The value of gunicorn.
     default: '30s',
-    usually: '30s, but kids with one slot are only named in the log',
+    usually: '30s, but kids with one slot are only logged',
     meaning:
-      'A kid whose event loop does not turn for this long is killed. Until then it gets no orders, and finishes what it has.',
+      'A kid whose event loop is blocked for this long is killed. Until then it gets no new connections, but keeps those that it has.',
     readers: ['core'],
     excludedBy: [notOfServers],
   },
@@ -147,22 +151,22 @@ export const acceptingRows = {
     kind: duration,
     // The value of gunicorn and puma.
     default: '30s',
-    meaning: 'A graceful stop may take this long; then kids are killed.',
+    meaning: 'Timeout for a graceful shutdown; after it, the remaining kids are killed.',
     readers: ['core', 'kid'],
   },
   leaveTimeout: {
     kind: duration,
     default: '30s',
-    usually: 'as stopTimeout',
+    usually: 'same as stopTimeout',
     meaning:
-      'How long a kid that is replaced may take to finish its connections. After stopTimeout it ends early if memory is short.',
+      'How long a replaced kid may take to drain its connections. If memory is low, it may be ended once stopTimeout has passed.',
     readers: ['core', 'kid'],
   },
   stopDelay: {
     kind: durationOrOff,
     default: 'off',
     meaning:
-      'How long the server goes on before a graceful stop, so that balancers learn of it: it says that it is not ready.',
+      'Keep serving for this long before a graceful shutdown while reporting not ready, so that load balancers can deregister the server.',
     readers: ['parent'],
     isForServing: true,
   },

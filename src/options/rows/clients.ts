@@ -11,7 +11,7 @@ const requests = {
 
 const nextRequests = {
   options: { protocol: ['http'] },
-  why: 'only HTTP keeps a connection for the next request',
+  why: 'only HTTP has keep-alive connections',
 } as const
 
 export const clientRows = {
@@ -20,8 +20,7 @@ export const clientRows = {
     default: '30s',
     // In many protocols the server speaks first.
     plainDefault: 'off',
-    meaning:
-      'If a client sends nothing for this long after it has connected, its connection is closed.',
+    meaning: 'Close a connection if the client sends nothing for this long after connecting.',
     readers: ['kid'],
     excludes: [onlyOfHandlers],
   },
@@ -29,16 +28,16 @@ export const clientRows = {
     kind: durationOrOff,
     default: requestLimits.headersTimeout,
     plainDefault: 'off',
-    meaning: 'The head of a request may take this long to arrive (http, scgi).',
+    meaning: 'Timeout for receiving the request headers (http, scgi).',
     readers: ['kid'],
     needs: requests,
   },
   requestTimeout: {
     kind: durationOrOff,
     default: requestLimits.requestTimeout,
-    usually: '1m, and 1s more for every 500 bytes that come',
+    usually: '1m, plus 1s for every 500 bytes received',
     plainDefault: 'off',
-    meaning: 'A whole request may take this long to arrive (http, scgi).',
+    meaning: 'Timeout for receiving a whole request (http, scgi).',
     readers: ['kid'],
     needs: requests,
   },
@@ -47,7 +46,7 @@ export const clientRows = {
     default: requestLimits.sendTimeout,
     plainDefault: 'off',
     meaning:
-      'If a client takes nothing of its response for this long, its connection is closed (http, scgi).',
+      'Close a connection if the client reads none of its response for this long (http, scgi).',
     readers: ['kid'],
     needs: requests,
   },
@@ -56,7 +55,7 @@ export const clientRows = {
     default: requestLimits.keepAliveTimeout,
     plainDefault: 'off',
     meaning:
-      'How long an idle connection is kept for its next request: 650s by default if its client is near by; off closes it at once (http).',
+      'How long an idle keep-alive connection stays open; 650s by default for clients on the local network; off disables keep-alive (http).',
     readers: ['kid'],
     needs: nextRequests,
   },
@@ -64,15 +63,16 @@ export const clientRows = {
     kind: durationOrOff,
     usually: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
     meaning:
-      "How long a leaving kid keeps its idle connections, so that a client's next response can announce the end (http).",
+      'How long a draining kid keeps idle connections open, so that the next response can send Connection: close (http).',
     readers: ['kid'],
     needs: nextRequests,
-    shorterThan: { option: 'stopTimeout', why: 'it is a part of it' },
+    shorterThan: { option: 'stopTimeout', why: 'the grace period is part of that time' },
   },
   maxParked: {
     kind: integer(1, 100_000),
     default: 10_000,
-    meaning: 'How many idle connections a kid may keep, if it has enough descriptors (http).',
+    meaning:
+      'Maximum number of idle keep-alive connections per kid, if it has enough file descriptors (http).',
     readers: ['kid'],
     needs: nextRequests,
   },
@@ -80,7 +80,7 @@ export const clientRows = {
     kind: integer(0, 100_000),
     default: 1_000,
     meaning:
-      'How many detached connections a kid may have. For app, it is a limit only if you set it.',
+      'Maximum number of detached connections per kid. For app, it is a limit only if you set it.',
     readers: ['kid'],
     excludes: [onlyOfHandlers],
   },
@@ -90,7 +90,7 @@ export const clientRows = {
     default: 'on',
     plainDefault: 'off',
     meaning:
-      'Whether to skip a connection if its client has gone while it waited. For app, GET requests are skipped in an overload unless you set off.',
+      'Whether to skip a connection whose client disconnected while it was queued. For app, GET requests are skipped during an overload unless you set off.',
     readers: ['kid'],
     excludes: [onlyOfHandlers],
   },
@@ -98,17 +98,17 @@ export const clientRows = {
     kind: choice(['auto', 'on', 'off']),
     default: 'auto',
     meaning:
-      "If the client ends its side, keep ours open while the handler's promise is pending (auto), until the handler ends it (on), or not at all (off).",
+      "When the client closes its side, keep the socket open while the handler's promise is pending (auto), until the handler closes it (on), or not at all (off).",
     readers: ['kid'],
     needs: {
       options: { handler: 'any', protocol: ['tcp'] },
-      why: 'HTTP and SCGI define what the end of a client means',
+      why: 'HTTP and SCGI define their own half-close behavior',
     },
   },
   tcpKeepAlive: {
     kind: durationOrOff,
     default: 'off',
-    meaning: 'After this much silence, the kernel checks whether the client is still there.',
+    meaning: 'Idle time after which the kernel sends TCP keepalive probes.',
     readers: ['kid'],
     excludes: [onlyOfHandlers],
   },

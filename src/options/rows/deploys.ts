@@ -9,7 +9,7 @@ export const deployRows = {
     kind: choice(['on', 'off']),
     default: 'on',
     meaning:
-      'A reload first tries one new kid on real traffic, for 3 s at most. It fails if that kid crashes, hangs or mostly answers 500.',
+      'A reload first tries one new kid on real traffic for up to 3 s. It fails if that kid crashes, hangs or mostly responds with 500.',
     readers: ['parent'],
   },
   canary: {
@@ -33,7 +33,7 @@ export function whyNoCanary({ reloadStep, listen = [], acceptsItself }: Setup): 
   if (reloadStep === 0) return 'with reloadStep 0, no new kid may run beside an old one'
   if (reloadStep === 'all') return 'with reloadStep "all", two releases never serve together'
   if (!hasClients({ listen })) return 'with listen "off", there is no traffic to compare'
-  if (acceptsItself) return 'with server, the parent does not choose who gets a connection'
+  if (acceptsItself) return 'with server, the parent does not control which kid gets a connection'
   return undefined
 }
 

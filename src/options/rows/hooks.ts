@@ -30,12 +30,14 @@ export const hookRows = {
   onReady: hook<[]>('The first kids are up.'),
   onSpawn: hook<[told: { kid: number; pid: number }]>('A kid was spawned.'),
   onIdle: hook<[told: { kid: number }]>('A kid is up.'),
-  onKill: hook<[told: Killed]>('The parent kills a kid; `stack` says where it hangs, if it does.'),
+  onKill: hook<[told: Killed]>(
+    'The parent is killing a kid; if the kid is blocked, `stack` shows where.',
+  ),
   onGone: hook<[told: Gone]>('A kid was reaped.'),
   onRound: hook<[]>(
-    "A turn of the parent's loop in which anything happened has ended: often, so keep it short.",
+    'The parent has finished an event loop iteration in which something happened. This is called often, so keep it short.',
   ),
-  onOverload: hook<[told: { on: boolean }]>('Overload has begun (on), or is over.'),
+  onOverload: hook<[told: { on: boolean }]>('An overload has begun (on) or ended.'),
   onReload: hook<[told: { generation: number }]>('A new generation of kids has taken over.'),
-  onStop: hook<[]>('The server has stopped, and every kid is gone.'),
+  onStop: hook<[]>('The server has stopped, and all kids have exited.'),
 } satisfies Rows

@@ -23,7 +23,7 @@ export const logRows = {
   },
   log: {
     kind: codeOnly<Logger>('a pino logger', isLogger),
-    meaning: 'A pino logger for the parent, instead of its own.',
+    meaning: 'A pino logger for the parent to use instead of its own.',
     readers: ['parent'],
     isForServing: true,
   },

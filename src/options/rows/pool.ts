@@ -9,10 +9,13 @@ export const usualPool = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCore
 /** Fixed pools and servers that accept by themselves do not have these limits. */
 function onlyOfElastic(name: string): readonly Exclusion[] {
   return [
-    { options: ['kids'], why: `kids sets a fixed pool, and ${name} is for a pool that grows` },
+    {
+      options: ['kids'],
+      why: `kids sets a fixed pool size, but ${name} is for an autoscaling pool`,
+    },
     {
       options: ['server'],
-      why: 'the parent does not know which kids are idle, so use kids, a fixed number',
+      why: 'the parent cannot tell which kids are idle, so set a fixed number with kids',
     },
   ]
 }
@@ -20,21 +23,20 @@ function onlyOfElastic(name: string): readonly Exclusion[] {
 export const poolRows = {
   kids: {
     kind: integer(1, 10_000),
-    meaning: 'Size of a fixed pool: this many kids, never more or fewer.',
+    meaning: 'Run a fixed pool of exactly this many kids (worker processes).',
     readers: ['core'],
   },
   startKids: {
     kind: integer(0, 10_000),
-    usually: 'one for each core, at most maxSpare; 0 on demand',
-    meaning: 'How many kids are spawned at the start.',
+    usually: 'one per core, at most maxSpare; 0 on demand',
+    meaning: 'Number of kids to spawn at startup.',
     readers: ['core'],
     excludedBy: onlyOfElastic('startKids'),
   },
   minSpare: {
     kind: integer(0, 10_000),
     usually: `${usualPool.minSpare}`,
-    meaning:
-      'How many idle kids are kept ready; with 0, the first connection starts a kid (on demand).',
+    meaning: 'Minimum number of idle kids; with 0, the first connection starts a kid (on demand).',
     readers: ['core'],
     excludedBy: onlyOfElastic('minSpare'),
   },
@@ -42,21 +44,22 @@ export const poolRows = {
     kind: integer(1, 10_000),
     usually: `${usualPool.maxSpare}, at least minSpare`,
     meaning:
-      'The largest number of idle kids. If there were more for 10 s, surplus kids retire, one each second.',
+      'Maximum number of idle kids. After 10 s above it, one surplus kid is retired per second.',
     readers: ['core'],
     excludedBy: onlyOfElastic('maxSpare'),
   },
   maxKids: {
     kind: integer(1, 10_000),
-    usually: `two for each core, at least ${usualPool.maxKids}`,
-    meaning: 'The largest number of kids. If it is not given, memory may allow fewer (Linux).',
+    usually: `two per core, at least ${usualPool.maxKids}`,
+    meaning:
+      'Maximum number of kids. If it is not set, available memory may lower the default (Linux).',
     readers: ['core', 'kid'],
     excludedBy: onlyOfElastic('maxKids'),
   },
   idleTimeout: {
     kind: durationOrOff,
     default: '1m',
-    meaning: 'If minSpare is 0, a kid leaves after it was idle for this long.',
+    meaning: 'If minSpare is 0, a kid exits after being idle for this long.',
     readers: ['core'],
   },
   maxConnections: {
@@ -70,7 +73,7 @@ export const poolRows = {
     kind: percentage,
     default: '10%',
     meaning:
-      "How much a kid's own limit may differ from maxConnections, so that kids do not leave together.",
+      'Random variation of maxConnections per kid, so that kids are not all replaced at once.',
     readers: ['core'],
   },
   maxAge: {
@@ -83,14 +86,14 @@ export const poolRows = {
     kind: integerOr('all', 0, 10_000),
     usually: 'a quarter of the pool, at least 1',
     meaning:
-      'How many new kids a reload starts at a time. For each that is up, an old one leaves. With 0, a new kid starts only when the old one has ended: for an app that can run only once. With all, all clients go to the new release at the same moment.',
+      'How many new kids a reload starts at a time; each one that comes up replaces an old one. With 0, a new kid starts only after the old one has exited, for apps that must run as a single instance. With all, all traffic switches to the new release at once.',
     readers: ['core', 'kid'],
   },
   warmupDelay: {
     kind: durationOrOff,
     default: 'off',
-    meaning: 'How long to wait between the starts of two servers (server).',
+    meaning: 'Delay between starting one kid and the next (server).',
     readers: ['parent'],
-    needs: { options: { server: 'any' }, why: 'it is the time between the starts of two servers' },
+    needs: { options: { server: 'any' }, why: 'it staggers the starts of external servers' },
   },
 } satisfies Rows

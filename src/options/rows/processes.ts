@@ -9,10 +9,10 @@ const flags: Kind<readonly string[], readonly string[]> = {
   placeholder: 'FLAG',
   isList: true,
   read(given, called) {
-    if (!Array.isArray(given)) return refuse(called, 'a list of flags of Node.js', given)
+    if (!Array.isArray(given)) return refuse(called, 'a list of Node.js flags', given)
     for (const [at, word] of given.entries()) {
       if (typeof word === 'string' && word.trim() !== '' && !word.includes('\0')) continue
-      refuse(partOf(called, at), 'a flag of Node.js or its value', word)
+      refuse(partOf(called, at), 'a Node.js flag or its value', word)
     }
     checkFlags(given, called)
     return [...given]
@@ -29,7 +29,7 @@ const permissions: Kind<string | number, number> = {
     if (typeof mode === 'number' && Number.isInteger(mode) && mode >= 0 && mode <= 0o777) {
       return mode
     }
-    return refuse(called, 'an octal text such as 027, or a number from 0 to 0o777', given)
+    return refuse(called, 'an octal string such as 027, or a number from 0 to 0o777', given)
   },
   write: (value) => value.toString(8).padStart(3, '0'),
 }
@@ -44,18 +44,18 @@ const variables: Kind<Variables, Variables> = {
   placeholder: undefined,
   read(given, called) {
     if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-      return refuse(called, 'an object of texts', given)
+      return refuse(called, 'an object with string values', given)
     }
     for (const [name, value] of Object.entries(given)) {
       const part = partOf(called, name)
       if (typeof value !== 'string') return refuse(part, 'text', value)
       if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
         throw new UsageError(
-          `${part} must be a variable that an environment can hold, without = in its name and without NUL`,
+          `${part} must be a valid environment variable, without = in its name and without NUL`,
         )
       }
       if (variablesOfParent.test(name)) {
-        throw new UsageError(`${part} must be left to preforkd, which sets it for each kid`)
+        throw new UsageError(`${part} is reserved: preforkd sets it for each kid`)
       }
     }
     return { ...given }
@@ -68,37 +68,37 @@ export const processRows = {
   user: {
     kind: account('user'),
     usually: "the parent's",
-    meaning: 'The user that kids run as: a name or a number.',
+    meaning: 'The user that kids run as: a name or a uid.',
     readers: ['parent'],
   },
   group: {
     kind: account('group'),
-    usually: 'that of user',
-    meaning: 'The group that kids run as: a name or a number.',
+    usually: 'the primary group of user',
+    meaning: 'The group that kids run as: a name or a gid.',
     readers: ['parent'],
   },
   seccomp: {
     kind: choice(['on', 'off']),
     default: 'on',
-    meaning: 'Whether kids with user are refused system calls that no kid needs (Linux).',
+    meaning: 'Whether to block system calls that kids do not need, if user is set (Linux).',
     readers: ['parent'],
   },
   name: {
     // The name appears in process titles, which have one line and may be cut.
     kind: text(
       'NAME',
-      'from 1 to 32 letters, digits and signs, with no space at either end',
+      '1 to 32 printable characters, with no leading or trailing space',
       /^(?! )[ -~\p{L}\p{M}\p{N}]{1,32}(?<! )$/u,
     ),
     usually: 'none',
-    meaning: 'The name of the server, shown in process titles and in each line of the log.',
+    meaning: 'The name of the server, shown in process titles and in every log line.',
     readers: ['parent', 'kid', 'command'],
     change: 'upgrade',
   },
   nodeArgs: {
     kind: flags,
     default: [],
-    meaning: 'A flag of Node.js for our own kids, after those that the parent was started with.',
+    meaning: 'A Node.js flag for kids, added after the flags that the parent was started with.',
     readers: ['parent'],
     excludes: onlyOfNode,
   },
@@ -106,17 +106,20 @@ export const processRows = {
     kind: choice(['off', 'on', 'required'], '[off|on|required]'),
     default: 'off',
     meaning:
-      'Whether each kid runs warm and warmRequests of its handler before it is up; required: the same as on.',
+      "Whether each kid runs its handler's warm and warmRequests before it is up; required is the same as on.",
     readers: ['parent', 'kid'],
     excludes: [
-      { options: ['app', 'program', 'kid', 'server'], why: 'only a handler module can be warmed' },
+      {
+        options: ['app', 'program', 'kid', 'server'],
+        why: 'only a handler module can be warmed up',
+      },
     ],
   },
   scheduling: {
     kind: choice(['batch', 'normal']),
     default: 'batch',
     meaning:
-      'Whether parent and kids let running processes finish their turn when they wake up (batch; Linux).',
+      'CPU scheduling policy. With batch, parent and kids do not preempt running processes when they wake up (Linux).',
     readers: ['kid', 'command'],
     // Kids inherit this from the parent, and a new parent from the old one.
     change: 'restart',
@@ -124,27 +127,27 @@ export const processRows = {
   umask: {
     kind: permissions,
     usually: "the parent's",
-    meaning: 'Permissions that files made by kids do not get, in octal: 027.',
+    meaning: 'File mode creation mask for kids, in octal, such as 027.',
     readers: ['parent'],
   },
   chdir: {
     kind: path('DIRECTORY', 'a directory'),
     usually: "the parent's",
-    meaning: 'The directory in which kids start.',
+    meaning: 'Working directory of kids.',
     readers: ['parent'],
   },
   pinRelease: {
     kind: choice(['on', 'off']),
     default: 'on',
     meaning:
-      'Whether all kids of a generation start from the directories that symlinks pointed to when it began; off: each new kid follows them.',
+      'Whether to resolve symlinks once per generation, so that all its kids run the same release; with off, each new kid resolves them again.',
     readers: ['parent'],
   },
   env: {
     kind: variables,
     default: {},
     meaning:
-      "Environment for kids, on top of the parent's; an empty text removes a variable of the parent.",
+      "Environment variables for kids, added to the parent's; an empty string removes a variable.",
     readers: ['parent'],
   },
 } satisfies Rows

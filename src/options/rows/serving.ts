@@ -28,7 +28,7 @@ const addresses: Kind<Place | readonly Place[], readonly Readonly<ListenAddress>
     }
     const listen = places.map((place) => parseListenAddress(String(place), called))
     if (listen.length > 1 && listen.some(({ kind }) => kind === 'none')) {
-      throw new UsageError(`${called} must have addresses or off, not both`)
+      throw new UsageError(`${called} must be either addresses or off, not both`)
     }
     refuseTwice(listen, called)
     return listen
@@ -45,29 +45,30 @@ function refuseTwice(listen: readonly ListenAddress[], called: string): void {
   // The system chooses a port in place of 0.
   const place = twice(listen.map(formatListenAddress).filter((each) => !/(^|:)0$/.test(each)))
   if (place !== undefined) {
-    throw new UsageError(`${called} must have each address once, not ${show(place)} twice`)
+    throw new UsageError(`${called} lists the address ${show(place)} twice`)
   }
   const name = twice(listen.map((address) => address.name))
   if (name !== undefined) {
     throw new UsageError(
-      `${called} must have each name once, not ${show(name)} twice: put NAME= before the address`,
+      `${called} lists the name ${show(name)} twice: put a unique NAME= before each address`,
     )
   }
 }
 
-const oneServes = 'each says what serves the connections'
+const oneServes = 'only one of them can serve the connections'
 
 export const servingRows = {
   handler: {
     kind: module,
-    meaning: 'Module with the connection handler; this, app, program, kid or server is needed.',
+    meaning:
+      'Module that exports the connection handler. One of handler, app, program, kid and server is required.',
     readers: ['parent', 'kid'],
     excludes: [{ options: ['program', 'kid', 'server'], why: oneServes }],
   },
   app: {
     kind: module,
     meaning:
-      'Program of Node.js that listens by itself, as it is; its connections come from the listeners of the server.',
+      "Node.js app that calls listen(). It runs unchanged, and gets its connections from the server's listeners.",
     readers: ['parent', 'kid'],
     excludes: [{ options: ['handler', 'program', 'kid', 'server'], why: oneServes }],
   },
@@ -80,14 +81,14 @@ export const servingRows = {
   },
   kid: {
     kind: command,
-    meaning: 'Shell command that is itself a kid and speaks the protocol.',
+    meaning: 'Shell command that runs a custom kid, which implements the kid protocol.',
     readers: ['parent'],
     excludes: [{ options: ['server'], why: oneServes }],
   },
   server: {
     kind: command,
     meaning:
-      'Shell command that accepts by itself on the inherited listeners; $(preforkd.sockets.NAME) in it becomes the number of a descriptor.',
+      'Shell command that accepts connections on the inherited listeners itself; $(preforkd.sockets.NAME) expands to a file descriptor number.',
     readers: ['parent'],
   },
   protocol: {
@@ -104,7 +105,7 @@ export const servingRows = {
     // Without a host, only clients on this machine can connect.
     default: '8000',
     meaning:
-      'Where to listen: 8000 for this machine alone, HOST:8000, [::1]:8000, :8000 for all addresses, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME; NAME= before it names it, and ?tls behind it encrypts. With off, app has no clients: it works on queues or by timers.',
+      'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer.',
     readers: ['parent'],
     change: 'upgrade',
   },
@@ -112,7 +113,7 @@ export const servingRows = {
     kind: integer(1, 65_535),
     // The value of gunicorn.
     default: 2048,
-    meaning: 'How many connections may wait at a listener; the kernel limits this to somaxconn.',
+    meaning: 'Length of the listen queue; the kernel caps it at somaxconn.',
     readers: ['parent', 'core'],
     change: 'restart',
   },

@@ -168,7 +168,7 @@ export class KidOutput implements KidPart, OutputSummary {
     const written = partial.take().replace(/\r$/, '')
     const strip = (rest: string, filter: KidPart) => filter.strip?.(rest) ?? rest
     const raw = stream === 'stderr' ? this.#filters.reduce(strip, written) : written
-    const cut = excess > 0 ? ` (cut: ${excess} more bytes)` : ''
+    const cut = excess > 0 ? ` (truncated: ${excess} more bytes)` : ''
     const text = sanitizeLine(raw, 'strip') + cut
     if (text === '') return
     const colored = raw.includes('\x1b[') ? sanitizeLine(raw, 'keep') + cut : text

@@ -39,7 +39,7 @@ export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
     if (sequence !== undefined) result += colors === 'keep' ? sequence : ''
     else if (flag !== undefined) result += flag
     else if (++escapes <= maxEscapes) result += escapeCharacter(match)
-    else return `${result} (cut: ${Buffer.byteLength(line.slice(found.index))} more bytes)`
+    else return `${result} (truncated: ${Buffer.byteLength(line.slice(found.index))} more bytes)`
   }
   return result + line.slice(from)
 }

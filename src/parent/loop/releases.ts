@@ -120,7 +120,7 @@ export class Releases {
     if ((followed ?? release.directory) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
       this.#log(
-        `the code in ${directory} was rejected: no kid is started or recycled until a reload succeeds`,
+        `the code in ${directory} was rejected: no kids will be started or recycled until a reload succeeds`,
       )
     }
     return true
@@ -142,7 +142,7 @@ export class Releases {
     if (previous === undefined) {
       throw refusal('this parent has run no other release since it started')
     }
-    if (previous === release) throw refusal(`${release.directory} has been restored already`)
+    if (previous === release) throw refusal(`${release.directory} has already been restored`)
     if (previous.directory === release.directory) {
       throw refusal(`the previous generation ran from the same directory, ${release.directory}`)
     }

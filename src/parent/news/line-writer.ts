@@ -106,7 +106,7 @@ export class LineWriter {
       }
       if (error !== null || written === 0) {
         // A newline at the beginning ends a line that is in the file already.
-        this.#lose(bytes.toString('latin1', 1), error?.code ?? 'nothing written')
+        this.#lose(bytes.toString('latin1', 1), error?.code ?? 'nothing was written')
       } else {
         this.#endsInHalfLine = bytes[written - 1] !== newline
         if (written < bytes.length) return this.#writeBytes(bytes.subarray(written))

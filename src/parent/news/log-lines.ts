@@ -49,7 +49,7 @@ export function blockedLine({ kid, lasted }: NewsOf<'blocked'>, blocked: KidReco
   return [
     'warn',
     fields,
-    `kid ${kid} is blocked: its event loop has not turned for ${seconds} s${doing}`,
+    `kid ${kid} is blocked: its event loop has not run for ${seconds} s${doing}`,
   ]
 }
 
@@ -86,12 +86,12 @@ const ofStuckKids: ReadonlySet<KillReason> = new Set([
  */
 export function lossLine(news: NewsOf<'lost'>, isStopping: boolean): LogLine {
   const { kid, lost, idle, unanswered, label } = news
-  const notAnswered = 'of an order it had not answered'
-  const more = unanswered === 0 ? '' : `, and perhaps ${unanswered} more, ${notAnswered}`
+  const notAnswered = 'from an unanswered order'
+  const more = unanswered === 0 ? '' : `, and possibly ${unanswered} more, ${notAnswered}`
   const resting = idle === 0 ? '' : `, ${idle} of them idle`
   const losses =
     lost === 0
-      ? `perhaps ${connections(unanswered)} lost, ${notAnswered}`
+      ? `possibly ${connections(unanswered)} lost, ${notAnswered}`
       : `${connections(lost)} lost${resting}${more}`
   const at = label === '' ? '' : `, at: ${label}`
   const level = isStopping ? 'info' : 'error'
@@ -127,14 +127,14 @@ export function endLine({ kid, pid, end, label = '' }: EndedKid): LogLine {
 
 /** Says how a kid ended, in words that follow "ended". */
 export function describeEnd({ code, signal, spawnError, left, outOfMemory }: KidEnd): string {
-  if (spawnError !== undefined) return `before it began: ${reasonOf(spawnError)}`
-  if (left !== undefined) return 'in a way that the system does not tell'
+  if (spawnError !== undefined) return `before it started: ${reasonOf(spawnError)}`
+  if (left !== undefined) return 'with an unknown exit status'
   if (outOfMemory === true) return `by ${signal} from the kernel: memory ran out`
   return signal === null ? `with exit code ${code}` : `by ${signal}`
 }
 
 function describeRemains({ tracer, lives }: Remains, pid: number | undefined): string {
-  const why = tracer === undefined ? '' : `: process ${tracer} traces it`
+  const why = tracer === undefined ? '' : `: process ${tracer} is tracing it`
   return lives === undefined
     ? `is dead, but ${pid} stays a zombie${why}`
     : `was killed, but process ${pid} does not end${why}; goes on without it`
@@ -154,8 +154,8 @@ export function waitingLine(kids: number, oldest: readonly HeldConnection[]): Lo
 export function pauseLine({ lasted, ran }: Pause): LogLine {
   const seconds = (lasted / 1_000).toFixed(1)
   const why = ran
-    ? 'something in this process has blocked its event loop'
-    : 'this process was stopped, or had no processor'
+    ? 'something in this process blocked its event loop'
+    : 'this process was suspended or starved of CPU'
   return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${why}`]
 }
 

@@ -71,7 +71,7 @@ export class EarlyDeaths {
     const isLocked = this.#last.output?.recentLines.some((text) => namesLock.test(text))
     const hint =
       isLocked && options.reloadStep !== 0
-        ? '; if the app can run only once, set reloadStep to 0, so that its old kid ends first'
+        ? '; if the app must run as a single instance, set reloadStep to 0, so that the old kid exits first'
         : ''
     return new KidError(`reload failed: ${whyNotUp(this.#last, slow)}${hint}; ${now}`)
   }
@@ -85,7 +85,7 @@ function hintFor(sentence: string, { serves, listen }: Options): string {
   const port = /\bEADDRINUSE\b.*:(\d+)$/.exec(sentence)?.[1]
   const isOwn = listen.some((address) => 'port' in address && `${address.port}` === port)
   return isOwn && serves.kind === 'handler'
-    ? ', and preforkd itself has it: leave listen() to preforkd, and only export the app'
+    ? ', and preforkd itself is using it: only export the app, and let preforkd call listen()'
     : ''
 }
 
@@ -96,7 +96,7 @@ function tooSlow({ readyTimeout, serves, waitReady }: Options): string {
     serves.kind === 'app'
       ? `${serves.path} has not called ${calls}, or is still busy`
       : 'its setup may never finish'
-  return `was not up within readyTimeout (${readyTimeout} ms); ${why}`
+  return `did not start within readyTimeout (${readyTimeout} ms); ${why}`
 }
 
 /**
@@ -120,7 +120,7 @@ function whyNotUp({ kid, end, output }: DeadKid, slow: string | undefined): stri
   }
   const [, library] = lostLibrary.exec(message) ?? []
   if (library !== undefined) {
-    return `${library} has gone, which this Node.js needs: restart the server`
+    return `${library}, which this Node.js needs, has been removed: restart the server`
   }
   // Whatever a kid has printed, a signal from outside is the reason.
   const wasKilled = end.signal === 'SIGKILL' && kind !== 'reported'

@@ -58,7 +58,7 @@ export function refuseKidsPlaces(options: Options): void {
     ...listen.flatMap((each) => {
       // Without an owner, the parent does nothing to the file after bind. So a replaced file would not matter.
       if (each.kind !== 'unix' || (each.user ?? each.group) === undefined) return []
-      const what = `listen ${formatListenAddress(each)}, whose file is given away,`
+      const what = `listen ${formatListenAddress(each)}, which changes the owner of its file,`
       return [{ what, path: each.path }]
     }),
   ]
@@ -69,7 +69,7 @@ export function refuseKidsPlaces(options: Options): void {
     const directory = openTo(path, identity)
     if (directory === undefined) continue
     throw new UsageError(
-      `${what} cannot be used: user ${JSON.stringify(user)}, whom kids run as, may write to ${directory}`,
+      `${what} cannot be used: kids run as user ${JSON.stringify(user)}, who can write to ${directory}`,
     )
   }
 }

@@ -125,10 +125,11 @@ export class Life {
 
   /** As `Preforker.start`. The parent reports to `on`. */
   async start(on: ParentEvents): Promise<void> {
-    if (this.#phase !== 'new') throw new UsageError('a preforker starts only once: make another')
+    if (this.#phase !== 'new')
+      throw new UsageError('a preforker can be started only once: create a new one')
     if (!isMainThread) {
       throw new UsageError(
-        'preforkd runs in the main thread only: when a worker thread ends, the kernel would end the kids it spawned',
+        'preforkd must run in the main thread: when a worker thread exits, the kernel kills the kids that it spawned',
       )
     }
     this.#phase = 'starting'
@@ -230,7 +231,7 @@ export class Life {
   #whyNotClean(): SystemError | undefined {
     const left = [...this.survivors].filter(([, lives]) => lives()).map(([name]) => name)
     if (left.length === 0) return undefined
-    const error = new SystemError(`killing ${left.join(', ')}`, 'ETIMEDOUT', 'not dead yet')
+    const error = new SystemError(`killing ${left.join(', ')}`, 'ETIMEDOUT', 'still alive')
     this.announcer.logger.error(error.message)
     return error
   }
@@ -262,7 +263,7 @@ export class Life {
     const addresses = this.left.map(({ listener }) => formatListenAddress(listener.address))
     const isAlone =
       addresses.length > 0 && addresses.every((address) => ofThisMachine.test(address))
-    const alone = isAlone ? ', for this machine alone' : ''
+    const alone = isAlone ? ', localhost only' : ''
     const where = hasClients(options) ? ` on ${addresses.join(', ')}` : ' without clients'
     log.info(
       { addresses, kids },
@@ -279,7 +280,7 @@ export class Life {
   #stopParent(parent: Parent, graceful: boolean): void {
     this.delay.end()
     if (parent.state.phase === 'running') {
-      const how = graceful ? 'stops gracefully: finishes what it has' : 'stops at once'
+      const how = graceful ? 'stops gracefully: draining open connections' : 'stops at once'
       this.announcer.logger.info(how)
     }
     parent.notify('hurry')
@@ -333,5 +334,5 @@ function closedSocketHint(address: SocketAddress): string | undefined {
   const isOpen = ((statSync(address.path, { throwIfNoEntry: false })?.mode ?? 0o777) & 0o022) !== 0
   return isOpen
     ? undefined
-    : `only the user of this server can connect to ${formatListenAddress(address)}: for a proxy of another, add ?mode=0666, or ?mode=0660&group=GROUP`
+    : `only the user of this server can connect to ${formatListenAddress(address)}: for a proxy that runs as another user, add ?mode=0666, or ?mode=0660&group=GROUP`
 }

@@ -77,7 +77,10 @@ export async function openAll(
 /** @throws ListenError, UsageError */
 function adopt(addresses: readonly HandedAddress[], by: Attached | undefined): Adopted {
   if (by?.adopt !== undefined) return by.adopt(addresses)
-  throw cannotListen(addresses[0] ?? handedIn, 'this preforkd takes no sockets of other programs')
+  throw cannotListen(
+    addresses[0] ?? handedIn,
+    'this build of preforkd does not support inherited sockets',
+  )
 }
 
 /**
@@ -104,6 +107,6 @@ function refuseUnknownDepth(options: Options, opened: readonly KeyedListener[]):
   if (options.shedAfter === undefined || without === undefined) return
   const address = formatListenAddress(without.listener.address)
   throw new UsageError(
-    `shedAfter cannot be kept for ${address}: how long its queue is, and so who has waited how long, is not known`,
+    `shedAfter cannot be enforced for ${address}: its queue length is unknown, and so are the waiting times`,
   )
 }

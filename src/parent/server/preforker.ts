@@ -136,7 +136,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
     const closed = this.life.stop(graceful)
     // The server may go on for stopDelay.
-    this.reloads.abortCanary('the server stops')
+    this.reloads.abortCanary('the server is stopping')
     return closed
   }
 
@@ -194,7 +194,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
    * reload is under way, it is given up.
    */
   park(): void {
-    this.reloads.abandon('the server was parked meanwhile')
+    this.reloads.abandon('the server was parked in the meantime')
     this.life.parent?.tell({ type: 'park' })
   }
 
@@ -262,7 +262,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
 
   /** Leaves the listeners to a new parent that has inherited them and is up. Finishes what it has and stops. @internal */
   handOver(): Promise<void> {
-    this.log.info('hands over: finishes what it has')
+    this.log.info('hands over: draining open connections')
     for (const each of this.life.attached) each.handOver?.()
     this.life.parent?.tell({ type: 'handOver' })
     this.life.sayWaiting()

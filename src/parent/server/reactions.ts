@@ -67,11 +67,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
     log: ({ listener }, life) => {
       const at = addressOf(life, listener)
       return life.listeners[listener]?.inherited
-        ? [
-            'warn',
-            {},
-            `nobody serves ${at}, which was handed in: the program does not use LISTEN_FDS`,
-          ]
+        ? ['warn', {}, `nobody serves ${at}, which was handed in: the app does not use LISTEN_FDS`]
         : ['debug', {}, `no program listens at ${at} any more`]
     },
   },
@@ -79,7 +75,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   unpark: {
     log: ({ kid, reason }) => {
       if (reason === 'stop') return undefined
-      const why = 'too many kids that leave have nothing else'
+      const why = 'too many draining kids hold only idle connections'
       return [
         'info',
         { kid },
@@ -130,7 +126,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   spawnsRest: {
     log: ({ early, rest }) => {
       const what = early ? 'die before they are up' : 'misbehave or die as soon as they are up'
-      return ['error', {}, `kids ${what}: no further spawn for ${rest / 1000} s`]
+      return ['error', {}, `kids ${what}: pausing spawns for ${rest / 1000} s`]
     },
   },
   poolFull: {
@@ -156,7 +152,9 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   canaryPassed: { log: canaryPassedLine },
   canaryFailed: { act: (news, { reloads }) => void reloads.onCanaryFailed(news) },
   canaryAborted: { act: (news, { reloads }) => reloads.onCanaryAborted(news) },
-  parked: { log: () => ['info', {}, 'parked: kids leave, connections wait for a reload'] },
+  parked: {
+    log: () => ['info', {}, 'parked: draining all kids; connections wait until the next reload'],
+  },
   stopped: {
     act: (_, { life, reloads, shed, cut }) => {
       shed.flush()

@@ -23,11 +23,11 @@ export interface ReloadMode {
 export function validateReloadMode(mode: ReloadMode): void {
   const { force = false, canary = 'off', ...others } = mode
   const [unknown] = Object.keys(others)
-  refuseIf(unknown !== undefined, `a reload takes force and canary, not ${unknown}`)
+  refuseIf(unknown !== undefined, `a reload accepts only force and canary, not ${unknown}`)
   refuseIf(typeof force !== 'boolean', `force must be true or false, not ${show(force)}`)
   refuseIf(
     durationOrOff.read(canary, 'canary') !== undefined && force,
-    'force and canary contradict each other: force deploys without any check',
+    'force and canary cannot be combined: force deploys without any check',
   )
 }
 
@@ -47,5 +47,8 @@ export function checkOf(options: Options, mode: ReloadMode, state: State): Check
 
 function whyNoCanaryNow({ phase, pool, generations }: State): string | undefined {
   if (phase !== 'running' || !pool.everUp) return 'no old release is serving'
-  return generations.reload && 'the last reload has left kids of two releases, so reload without it'
+  return (
+    generations.reload &&
+    'the last reload left kids from two releases running, so reload without a canary'
+  )
 }

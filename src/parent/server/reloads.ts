@@ -116,7 +116,7 @@ export class Reloads {
 
   /** The new kids have taken over. */
   onReloaded(generation: number): void {
-    this.#life.announcer.logger.info(`reloaded: generation ${generation} serves`)
+    this.#life.announcer.logger.info(`reloaded: generation ${generation} is serving`)
     this.#life.hasReloaded(true)
     this.#result.settle()
   }
@@ -208,7 +208,7 @@ export class Reloads {
   #runningParent(): Parent {
     const { parent, doing } = this.#life
     if (parent === undefined || doing === 'draining' || doing === 'quitting') {
-      throw new UsageError('only a server that runs can be reloaded')
+      throw new UsageError('only a running server can be reloaded')
     }
     return parent
   }
@@ -217,7 +217,7 @@ export class Reloads {
     const parent = this.#runningParent()
     for (const { name, from, to } of unchangeable('upgrade', this.#life.options, options)) {
       throw new UsageError(
-        `a reload cannot change ${name}, from ${from} to ${to}: that takes a restart or an upgrade`,
+        `a reload cannot change ${name}, from ${from} to ${to}: that requires a restart or an upgrade`,
       )
     }
     refuseKidsPlaces(options)
@@ -249,7 +249,7 @@ export class Reloads {
       signal.throwIfAborted()
     }
     this.#life.announcer.logger.info(
-      `reloads: generation ${parent.state.generations.last + 1} starts`,
+      `reloads: starting generation ${parent.state.generations.last + 1}`,
     )
     this.#life.deaths.beginReload()
     // The reload may be over as soon as it has begun.
@@ -282,9 +282,10 @@ function whoServes(parent: Parent | undefined): string {
   // A pool on demand may have no kids, and starts the next for a client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
   if (isEmpty && keepsZero(settings)) {
-    return 'nobody serves now, and clients wait: the parent tries again every second'
+    return 'no kid is serving, and clients are waiting: the parent retries every second'
   }
   const { current, reload } = generations
-  const how = reload === undefined ? 'goes on' : 'serves beside older kids, until others come up'
+  const how =
+    reload === undefined ? 'keeps serving' : 'serves alongside older kids until the rest come up'
   return `generation ${current} ${how}`
 }

@@ -23,7 +23,7 @@ export function openSafely(path: string, flags: number, what: string): number {
   const stats = fstatSync(fd)
   if (stats.isFile() && stats.nlink <= 1) return fd
   closeSync(fd)
-  const reason = stats.isFile() ? `it has ${stats.nlink} names (hard links)` : reasons.ENXIO
+  const reason = stats.isFile() ? `it has ${stats.nlink} hard links` : reasons.ENXIO
   throw new UsageError(`${what} cannot be used: ${reason}`)
 }
 
@@ -49,9 +49,9 @@ const reasons: Readonly<Record<string, string>> = {
   // A FIFO without a reader, or a socket.
   ENXIO: 'it is not a regular file',
   ENOENT: 'its directory does not exist',
-  ENOTDIR: 'what should be its directory is none',
-  EACCES: 'permission is denied',
-  EPERM: 'permission is denied',
+  ENOTDIR: 'its parent is not a directory',
+  EACCES: 'permission denied',
+  EPERM: 'permission denied',
   EROFS: 'its file system is read-only',
 }
 

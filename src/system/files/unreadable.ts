@@ -10,7 +10,7 @@ const reasons: Readonly<Record<string, string>> = {
   ENOTDIR: 'does not exist',
   EACCES: 'cannot be read: permission denied',
   EISDIR: isDirectory,
-  ELOOP: 'is a symbolic link that leads back to itself',
+  ELOOP: 'is a symbolic link loop',
 }
 
 /** The reason for an errno, in words that follow the name of the file. */

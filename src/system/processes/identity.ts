@@ -39,7 +39,7 @@ export function identityWarning(
   uid = process.geteuid?.(),
 ): string | undefined {
   if (uid !== 0 || user !== undefined) return undefined
-  return 'kids run as root, like their parent: give user, so that what serves connections has no such rights'
+  return 'kids run as root, like their parent: set user to serve connections without root privileges'
 }
 
 /** As `identityOf`, but asks `accounts`. */
@@ -50,7 +50,7 @@ export function lookUpIdentity(
   const isRoot = accounts.uid === 0
   if (user === undefined) {
     if (group === undefined) return undefined
-    refuseIf(isRoot, 'group needs user: without one kids would still be root')
+    refuseIf(isRoot, 'group requires user: otherwise kids would still run as root')
     refuseOtherGroup(group, accounts)
     return undefined
   }
@@ -58,16 +58,16 @@ export function lookUpIdentity(
   const uid = account?.uid ?? user
   if (typeof uid === 'string') {
     throw new UsageError(
-      `user ${quote(user)} is not known to this system: give one that it has, or a number`,
+      `user ${quote(user)} does not exist on this system: use an existing name or a uid`,
     )
   }
   refuseIf(
     uid === 0,
-    `user must not be root, as ${quote(user)} is: leave it out, and kids run as whoever starts preforkd`,
+    `user ${quote(user)} is root, which is not allowed: omit user to run kids as whoever starts preforkd`,
   )
   refuseIf(
     !isRoot && uid !== accounts.uid,
-    `user ${quote(user)} is not who started preforkd (uid ${accounts.uid}): only root can start kids as somebody else`,
+    `user ${quote(user)} is not the user who started preforkd (uid ${accounts.uid}): only root can start kids as another user`,
   )
   const who = { uid, name: account?.name, home: account?.home ?? '/', shell: account?.shell }
   if (!isRoot) {
@@ -76,9 +76,7 @@ export function lookUpIdentity(
   }
   const gid = group === undefined ? account?.gid : groupNumber(group, accounts)
   if (gid === undefined) {
-    throw new UsageError(
-      `user ${quote(user)} has no group of its own on this system: give group too`,
-    )
+    throw new UsageError(`user ${quote(user)} has no primary group on this system: set group too`)
   }
   const further = account === undefined ? [] : furtherGroupsOf(account, accounts)
   return { ...who, gid, groups: [...new Set([gid, ...further])], changes: true }
@@ -87,7 +85,7 @@ export function lookUpIdentity(
 function refuseOtherGroup(group: string | number, accounts: Accounts): void {
   refuseIf(
     groupNumber(group, accounts) !== accounts.gid,
-    `group ${quote(group)} is not the group of who started preforkd (gid ${accounts.gid}): only root can start kids in another`,
+    `group ${quote(group)} is not the group that preforkd runs as (gid ${accounts.gid}): only root can start kids in another group`,
   )
 }
 
@@ -99,6 +97,6 @@ function groupNumber(group: string | number, accounts: Accounts): number {
   const gid = typeof group === 'number' ? group : findGroup(group, accounts)
   if (gid !== undefined) return gid
   throw new UsageError(
-    `group ${quote(group)} is not known to this system: give one that it has, or a number`,
+    `group ${quote(group)} does not exist on this system: use an existing name or a gid`,
   )
 }

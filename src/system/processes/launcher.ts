@@ -42,9 +42,9 @@ function executable(path: string): string {
     const { code = '' } = error as NodeJS.ErrnoException
     const isAllowed = (statSync(path).mode & 0o111) !== 0
     const remedy = isAllowed
-      ? 'its disk is mounted with noexec, or a directory above it is closed to you'
+      ? 'its file system is mounted with noexec, or you cannot access one of its parent directories'
       : `it is not executable: chmod +x ${path}`
-    throw new SystemError('starting the launcher of kids', code, `${path}: ${remedy}`)
+    throw new SystemError('starting the kid launcher', code, `${path}: ${remedy}`)
   }
 }
 

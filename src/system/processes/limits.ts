@@ -31,9 +31,9 @@ export function refuseTooFewDescriptors(what: keyof typeof least): void {
   const limit = orWithout(descriptorLimit, Number.POSITIVE_INFINITY)
   if (limit >= least[what]) return
   throw new SystemError(
-    `the start of ${what === 'server' ? 'a server' : 'preforkd ctl'}`,
+    `starting ${what === 'server' ? 'a server' : 'preforkd ctl'}`,
     'EMFILE',
-    `this process may open only ${limit} files, and needs ${least[what]} or more; raise the limit: ulimit -n, or LimitNOFILE= of systemd`,
+    `this process may open only ${limit} files, but needs at least ${least[what]}; raise the limit with ulimit -n, or LimitNOFILE= in systemd`,
   )
 }
 
@@ -54,7 +54,7 @@ export function descriptorsWarning(
 ): string | undefined {
   const pipes = [accessLog, watch].filter((given) => given !== undefined).length
   const perKid = perKidAtLeast + pipes + (messages === 'on' ? 2 : 0)
-  const remedy = 'raise it (ulimit -n, or LimitNOFILE= of systemd)'
+  const remedy = 'raise it (ulimit -n, or LimitNOFILE= in systemd)'
   const forKids = ofParent + listen.length + perKid * maxKids
   if (forKids > limit) {
     return `maxKids (${maxKids}) needs ${forKids} descriptors in the parent, ${perKid} for each kid, but the limit is ${limit}: ${remedy} or lower maxKids`

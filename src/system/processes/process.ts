@@ -26,7 +26,7 @@ export function setParentDeathSignal(signal: NodeJS.Signals): void {
  * @throws SystemError (EINVAL)
  */
 export function forbidDump(): void {
-  orUnable(binding.forbidDump(), 'forbidding dumps')
+  orUnable(binding.forbidDump(), 'disabling core dumps')
 }
 
 /**

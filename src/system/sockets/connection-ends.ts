@@ -27,6 +27,6 @@ export function connectionEnds(fd: number) {
 function peerCredentials(fd: number) {
   const found = binding.getPeerCredentials(fd)
   if (typeof found === 'number' && errnoName(found) === 'ENOTSUP') return undefined
-  const [pid, uid, gid] = orThrow(found, 'asking for the credentials of a client')
+  const [pid, uid, gid] = orThrow(found, 'reading the credentials of a client')
   return { pid, uid, gid }
 }

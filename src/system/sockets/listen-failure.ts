@@ -17,31 +17,32 @@ const pathLimit = process.platform === 'linux' ? 107 : 103
 
 const forTcp: Sentences<'tcp'> = ({ host, port }) => ({
   EADDRINUSE: 'another socket already listens there; stop its server or choose another port',
-  EACCES: `ports as low as ${port} are reserved; start as root, grant CAP_NET_BIND_SERVICE or choose a port from 1024 on`,
-  EPERM: 'the system forbids it; look at its firewall or sandbox rules',
-  EADDRNOTAVAIL: `this machine has no address ${host}; give one of its own, or :${port} for all`,
-  EAFNOSUPPORT: `this machine does not do ${host.includes(':') ? 'IPv6' : 'IPv4'}; give an address of the other kind`,
-  EINVAL: `an address with a scope (%eth0) cannot be used; give one without, or :${port} for all`,
-  ENOTFOUND: `the host name ${host} is not known; check its spelling or give a numeric address`,
-  EAI_AGAIN: `the name server did not answer for ${host}; try again or give a numeric address`,
+  EACCES: `port ${port} is privileged; start as root, grant CAP_NET_BIND_SERVICE, or choose port 1024 or higher`,
+  EPERM: 'permission denied; check the firewall or sandbox rules',
+  EADDRNOTAVAIL: `this machine has no address ${host}; use one of its own, or :${port} for all interfaces`,
+  EAFNOSUPPORT: `this machine does not support ${host.includes(':') ? 'IPv6' : 'IPv4'}; use the other address family`,
+  EINVAL: `scoped addresses (%eth0) are not supported; omit the scope, or use :${port} for all interfaces`,
+  ENOTFOUND: `cannot resolve the host name ${host}; check its spelling or use an IP address`,
+  EAI_AGAIN: `the DNS server did not respond for ${host}; try again or use an IP address`,
 })
 
 const forUnix: Sentences<'unix'> = ({ path }) => ({
-  EADDRINUSE: 'something else has just taken the path; stop it or choose another path',
-  EACCES: 'no permission for its directory; change its mode or owner, or choose another path',
-  EPERM: 'no permission to take this path; change its owner, or choose another path',
+  EADDRINUSE: 'another process has just taken the path; stop it or choose another path',
+  EACCES:
+    'no permission to write to its directory; change its mode or owner, or choose another path',
+  EPERM: 'no permission to replace this path; change its owner, or choose another path',
   EROFS: 'the file system is read-only; choose another path',
   ENOENT: 'its directory does not exist; create it first',
   ENOTDIR: 'a part of the path is not a directory; choose another path',
-  ENOSPC: 'the file system is full; make room or choose another path',
-  ENAMETOOLONG: `its ${Buffer.byteLength(path)} bytes are more than the ${pathLimit} a socket's path may have; choose a shorter one`,
+  ENOSPC: 'the file system is full; free some space or choose another path',
+  ENAMETOOLONG: `the path is ${Buffer.byteLength(path)} bytes long, but the limit for a socket is ${pathLimit}; choose a shorter one`,
 })
 
 const forBoth: Record<string, string> = {
-  EMFILE: 'this process has too many descriptors open; raise its limit (ulimit -n)',
-  ENFILE: 'the system has too many files open; raise its limit or stop something',
-  ENOBUFS: 'the system is short of memory; stop something or try again',
-  ENOMEM: 'the system is short of memory; stop something or try again',
+  EMFILE: 'this process has too many open files; raise its limit (ulimit -n)',
+  ENFILE: 'the system has too many open files; raise its limit or stop other processes',
+  ENOBUFS: 'the system is low on memory; stop other processes or try again',
+  ENOMEM: 'the system is low on memory; stop other processes or try again',
 }
 
 /** Makes a ListenError that names the address, the reason, and what to do. */
@@ -60,11 +61,13 @@ export function listenFailure(address: SocketAddress, call: string, caught: unkn
   const port = address.kind === 'tcp' && code === 'EADDRINUSE' ? address.port : undefined
   const [ours] = port === undefined ? [] : whoKnowHolders.flatMap((of) => of(port) ?? [])
   if (ours !== undefined) {
-    const why = `another preforkd already listens there, pid ${ours}; type \`preforkd stop\`, or choose another port`
+    const why = `another preforkd already listens there, pid ${ours}; run \`preforkd stop\`, or choose another port`
     return cannotListen(address, why, caught)
   }
   const known = address.kind === 'tcp' ? forTcp(address) : forUnix(address)
   const why =
-    known[code] ?? forBoth[code] ?? `${call} failed with ${code}; look it up for this system`
+    known[code] ??
+    forBoth[code] ??
+    `${call} failed with ${code}; see the system's manual for this error`
   return cannotListen(address, why, caught)
 }

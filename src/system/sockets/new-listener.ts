@@ -128,7 +128,9 @@ function ownerOf(address: UnixAddress) {
   const gid = group === undefined ? unchanged : (parseId(group) ?? findGroup(group, accounts))
   const refuse = (what: string, name: string | undefined) => {
     const place = formatListenAddress(address)
-    throw new UsageError(`listen ${place} has the ${what} ${name}, which this system does not know`)
+    throw new UsageError(
+      `listen ${place} names the ${what} ${name}, which does not exist on this system`,
+    )
   }
   if (uid === undefined) return refuse('user', user)
   if (gid === undefined) return refuse('group', group)
@@ -141,7 +143,8 @@ function give(address: SocketAddress, path: string, { uid, gid }: Owner): void {
     lchownSync(path, uid, gid)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error
-    const why = 'only root may give its file away; start as root, or leave out user= and group='
+    const why =
+      'only root can change the owner of its file; start as root, or omit user= and group='
     throw cannotListen(address, why, error)
   }
 }
@@ -149,8 +152,8 @@ function give(address: SocketAddress, path: string, { uid, gid }: Owner): void {
 const refusals = {
   running: 'the path is already in use by a running server; stop it or choose another path',
   unclear:
-    'a socket is there that will not say whether a server uses it; remove it or choose another path',
-  'symbolic link': 'the path is a symbolic link; give the path it leads to, or remove it',
+    'a socket exists there, and it is unclear whether a server uses it; remove it or choose another path',
+  'symbolic link': 'the path is a symbolic link; use its target, or remove it',
   'no socket': 'the path exists and is not a socket; remove it or choose another path',
 } as const
 
@@ -161,7 +164,7 @@ async function clear(address: UnixAddress, path: string): Promise<void> {
     if (found.kind === 'stale') unlinkIfSame(found.file)
     else if (found.kind !== 'nothing') throw cannotListen(address, refusals[found.kind])
   } catch (error) {
-    throw listenFailure(address, 'looking at the path', error)
+    throw listenFailure(address, 'checking the path', error)
   }
 }
 

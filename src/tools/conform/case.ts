@@ -17,7 +17,7 @@ export interface Case {
 
 /** Skips a case that only a kid with several slots can meet. */
 export const oneSlot = ({ kid }: Trial) =>
-  kid.slots === 1 ? 'it has one slot, so this never happens to it' : undefined
+  kid.slots === 1 ? 'it has only one slot, so this case does not apply' : undefined
 
 /** Gives the kid a connection whose client has not sent anything yet. */
 export async function inHand(trial: Trial): Promise<Answered> {

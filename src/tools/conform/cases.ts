@@ -37,7 +37,7 @@ const orders: readonly Case[] = [
     },
   },
   {
-    title: 'order for fewer than wait',
+    title: 'order for fewer connections than are waiting',
     async run(trial) {
       for (let i = 0; i < several; i++) await trial.connect()
       for (let i = 0; i < several; i++) await trial.finish(await trial.order())
@@ -45,7 +45,7 @@ const orders: readonly Case[] = [
     },
   },
   {
-    title: 'order for more than wait',
+    title: 'order for more connections than are waiting',
     skip: oneSlot,
     async run(trial) {
       await trial.connect()
@@ -55,7 +55,7 @@ const orders: readonly Case[] = [
     },
   },
   {
-    title: 'order for several that wait',
+    title: 'order for several waiting connections',
     skip: oneSlot,
     async run(trial) {
       const count = Math.min(trial.kid.slots, several)
@@ -69,7 +69,7 @@ const orders: readonly Case[] = [
     },
   },
   {
-    title: 'orders while connections are in hand',
+    title: 'orders while connections are open',
     skip: oneSlot,
     async run(trial) {
       const held = []
@@ -99,7 +99,7 @@ const orders: readonly Case[] = [
 
 const reading: readonly Case[] = [
   {
-    title: 'a command in pieces',
+    title: 'a command split across writes',
     async run(trial) {
       await trial.connect()
       // The second piece ends within the order's number.
@@ -144,7 +144,7 @@ const reading: readonly Case[] = [
   },
   {
     title: 'ping',
-    skip: ({ kid }) => (kid.takesPings ? undefined : 'it has not said "idle SLOTS pings"'),
+    skip: ({ kid }) => (kid.takesPings ? undefined : 'it did not send "idle SLOTS pings"'),
     async run({ kid, limits }) {
       await kid.ping(limits.accept)
       return undefined
@@ -181,7 +181,7 @@ const keeping: readonly Case[] = [
       const parked = await inHand(trial)
       if (!(await trial.parks())) {
         await trial.finish(parked)
-        return 'it parks nothing'
+        return 'it does not park connections'
       }
       await trial.connect()
       const speak = () => {
@@ -205,7 +205,7 @@ const keeping: readonly Case[] = [
 
 const accidents: readonly Case[] = [
   {
-    title: 'a client that is gone before it is accepted',
+    title: 'a client that disconnects before it is accepted',
     async run(trial) {
       const client = await trial.connect()
       client.reset()
@@ -217,7 +217,7 @@ const accidents: readonly Case[] = [
     },
   },
   {
-    title: 'a client that is gone while it is served',
+    title: 'a client that disconnects while it is served',
     async run(trial) {
       const order = await inHand(trial)
       for (const client of order.clients) client.reset()

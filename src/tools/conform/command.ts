@@ -32,7 +32,7 @@ export async function runConform(texts: Texts): Promise<number> {
   }
   const { ok, FAIL: failed, skip } = counts
   const untried = titles.filter((title) => title.includes(only)).length - ok - failed - skip
-  const rest = untried === 0 ? '' : `, ${untried} not tried, because no kid comes up`
+  const rest = untried === 0 ? '' : `, ${untried} not run, because the kid does not start`
   process.stdout.write(`${ok} passed, ${failed} failed, ${skip} skipped${rest}\n`)
   return failed === 0 ? exitCodes.stopped : exitCodes.failed
 }
@@ -74,12 +74,12 @@ function read(texts: Texts): Wanted {
 
 function refuse(texts: Texts): void {
   if (!texts.has('kid') && !texts.has('handler')) {
-    throw new UsageError('conform must be given a kid to try: --kid COMMAND or --handler FILE')
+    throw new UsageError('conform needs a kid to test: --kid COMMAND or --handler FILE')
   }
   for (const name of ['handler', 'protocol', 'slots']) {
     if (!texts.has('kid') || !texts.has(name)) continue
     throw new UsageError(
-      `--kid and --${name} contradict each other: --${name} is for preforkd's own kid`,
+      `--kid and --${name} cannot be combined: --${name} is for preforkd's own kid`,
     )
   }
   const only = (texts.get('only') as string | undefined) ?? ''

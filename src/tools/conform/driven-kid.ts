@@ -215,7 +215,7 @@ export class DrivenKid {
   check(): void {
     this.readDry()
     if (this.#breach !== undefined || (this.end !== undefined && !this.saidLeaving)) {
-      throw this.#failure('it to live on')
+      throw this.#failure('it to keep running')
     }
   }
 
@@ -253,8 +253,8 @@ export class DrivenKid {
   #failure(expected: string, hint = ''): Failure {
     const said = this.#said.slice(-mostShown).map((line) => `"${line}"`)
     if (said.length < this.#said.length) said.unshift('...')
-    const breach = this.#breach === undefined ? '' : `broke the protocol: ${this.#breach}`
-    const came = said.length > 0 ? `said ${said.join(', ')}` : breach === '' && 'said nothing'
+    const breach = this.#breach === undefined ? '' : `violated the protocol: ${this.#breach}`
+    const came = said.length > 0 ? `sent ${said.join(', ')}` : breach === '' && 'sent nothing'
     const ended =
       this.end === undefined ? this.#hungUp && 'closed its status pipe' : howItEnded(this.end)
     const what = [came, this.#deaf, ended].filter(Boolean).join(', and ')
@@ -266,5 +266,5 @@ export class DrivenKid {
 /** Says how a kid ended, in words that follow "it". */
 export function howItEnded({ code, signal, spawnError }: KidEnd): string {
   if (spawnError !== undefined) return `could not be started: ${reasonOf(spawnError)}`
-  return signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`
+  return signal === null ? `exited with code ${code}` : `was killed by ${signal}`
 }

@@ -13,7 +13,7 @@ const quitTimeout = 1_000
 async function leaves(trial: Trial): Promise<void> {
   const end = await trial.untilGone()
   if (end.code !== 0) {
-    throw new Failure(`expected it to end with exit code 0, but it ${howItEnded(end)}`)
+    throw new Failure(`expected it to exit with code 0, but it ${howItEnded(end)}`)
   }
 }
 
@@ -25,12 +25,12 @@ export const endings: readonly Case[] = [
       trial.closeListeners()
       await trial.kid.send(trial.kid.leaveLine())
       await leaves(trial)
-      await trial.untilRefused('by its end, also by programs that it has started')
+      await trial.untilRefused('after its exit, including in its child processes')
       return undefined
     },
   },
   {
-    title: 'leave with a connection in hand',
+    title: 'leave with an open connection',
     ends: true,
     async run(trial) {
       const order = await inHand(trial)
@@ -49,14 +49,14 @@ export const endings: readonly Case[] = [
       const order = await inHand(trial)
       trial.closeListeners()
       await trial.kid.send(trial.kid.leaveLine())
-      await trial.untilRefused('before what is in hand is finished')
+      await trial.untilRefused('before its open connections are finished')
       await trial.finish(order)
       await leaves(trial)
       return undefined
     },
   },
   {
-    title: 'leave right behind an order',
+    title: 'leave immediately after an order',
     ends: true,
     async run(trial) {
       await trial.connect()
@@ -69,7 +69,7 @@ export const endings: readonly Case[] = [
     },
   },
   {
-    title: 'unpark while it leaves',
+    title: 'unpark while it is leaving',
     ends: true,
     async run(trial) {
       const order = await inHand(trial)
@@ -80,7 +80,7 @@ export const endings: readonly Case[] = [
       await trial.kid.send(trial.kid.leaveLine() + formatCommand({ type: 'unpark' }))
       if (!parks) await trial.finish(order)
       await leaves(trial)
-      return parks ? undefined : 'it parks nothing'
+      return parks ? undefined : 'it does not park connections'
     },
   },
   {
@@ -103,7 +103,7 @@ export const endings: readonly Case[] = [
     },
   },
   {
-    title: 'end of file with a connection in hand',
+    title: 'end of file with an open connection',
     ends: true,
     async run(trial) {
       const order = await inHand(trial)
@@ -114,7 +114,7 @@ export const endings: readonly Case[] = [
     },
   },
   {
-    title: 'SIGTERM with a connection in hand',
+    title: 'SIGTERM with an open connection',
     ends: true,
     async run(trial) {
       const order = await inHand(trial)
@@ -125,27 +125,27 @@ export const endings: readonly Case[] = [
     },
   },
   {
-    title: 'SIGQUIT with a connection in hand',
+    title: 'SIGQUIT with an open connection',
     ends: true,
     async run(trial) {
       await inHand(trial)
       trial.kid.signal('SIGQUIT')
       const look = () => trial.kid.end
-      await trial.kid.until(look, Math.max(quitTimeout, trial.limits.accept), 'the kid to end')
+      await trial.kid.until(look, Math.max(quitTimeout, trial.limits.accept), 'the kid to exit')
       return undefined
     },
   },
   {
-    title: 'another version of the protocol is refused',
+    title: 'another protocol version is rejected',
     start: 'other version',
     ends: true,
     async run(trial) {
       const { kid, limits } = trial
       const look = () => (kid.end !== undefined || kid.slots > 0 ? true : undefined)
-      await kid.until(look, limits.ready, 'it to end')
+      await kid.until(look, limits.ready, 'it to exit')
       if (kid.slots === 0) return undefined
       throw new Failure(
-        `expected it to end when ${environmentNames.protocol} is not 1, but it said "idle ${kid.slots}"`,
+        `expected it to exit when ${environmentNames.protocol} is not 1, but it sent "idle ${kid.slots}"`,
       )
     },
   },

@@ -26,18 +26,18 @@ export const conform: Subcommand = {
 function conformCommand(onTexts: (texts: Record<string, string>) => void): Command {
   // biome-ignore format: one a line
   const flags: readonly (readonly [flag: string, meaning: string, standard?: string])[] = [
-    ['--kid <COMMAND>', 'Shell command that is a kid, as for preforkd --kid.'],
-    ['--handler <FILE>', 'Instead of --kid: our own kid, with this handler.'],
-    ['--protocol <tcp|http|scgi>', 'With --handler: what it speaks.', defaultText('protocol')],
-    ['--slots <N>', 'With --handler: connections the kid takes at once.', defaultText('slots')],
-    ['--send <TEXT>', 'What a client says before it ends its half of the connection.', conformDefaults.send],
-    ['--ready-timeout <TIME>', 'From the start of a kid to its first line.', defaultText('readyTimeout')],
-    ['--accept-timeout <TIME>', 'From an order to its answer.', String(rowOf('acceptTimeout').default)],
-    ['--done-timeout <TIME>', "From a client's last word to the end of its connection, and from leave to the end of the kid.", conformDefaults.doneTimeout],
-    ['--only <TEXT>', 'Try only the cases with this in their titles.'],
+    ['--kid <COMMAND>', 'Shell command that runs the kid, as for preforkd --kid.'],
+    ['--handler <FILE>', "Instead of --kid: test preforkd's own kid with this handler."],
+    ['--protocol <tcp|http|scgi>', 'With --handler: the protocol of the handler.', defaultText('protocol')],
+    ['--slots <N>', 'With --handler: concurrent connections per kid.', defaultText('slots')],
+    ['--send <TEXT>', 'What a client sends before it closes its side of the connection.', conformDefaults.send],
+    ['--ready-timeout <TIME>', 'Timeout from the start of a kid to its first line.', defaultText('readyTimeout')],
+    ['--accept-timeout <TIME>', 'Timeout from an order to its answer.', String(rowOf('acceptTimeout').default)],
+    ['--done-timeout <TIME>', "Timeout from a client's last byte to the end of its connection, and from leave to the kid's exit.", conformDefaults.doneTimeout],
+    ['--only <TEXT>', 'Run only the cases whose title contains this text.'],
   ]
   const command = new Command('conform')
-    .description('Try whether a kid keeps to the protocol: a line for each case.')
+    .description('Test whether a kid conforms to the protocol, and print one line per case.')
     .usage('--kid COMMAND [options]')
     .helpOption('--help', 'Print this help.')
   for (const [flag, meaning, standard] of flags) {
@@ -47,10 +47,10 @@ function conformCommand(onTexts: (texts: Record<string, string>) => void): Comma
     .addHelpText(
       'after',
       `
-Each kid is started as a server would start it, with two listeners of its own on loopback, and
-driven through every case of the protocol; a line says whether it has passed, or what was
-expected and what came. TIME has a unit: 500ms, 5s; in TEXT \\r, \\n, \\t and \\\\ are understood.
-The exit code is 0 when every case has passed, 1 when one has failed, 2 for wrong usage.`,
+The kid is started as a server would start it, with two loopback listeners, and run through every
+case of the protocol. A failed case shows what was expected and what happened. TIME needs a unit
+(500ms, 5s). TEXT may contain the escapes \\r, \\n, \\t and \\\\.
+Exit codes: 0 all cases passed, 1 a case failed, 2 usage error.`,
     )
     .action((texts: Record<string, string>, { args }: Command) => {
       const [stray] = args

@@ -43,7 +43,7 @@ export async function* conform(
       const { title, start, ends } = each
       const started = start === 'other version' ? ofOtherVersion(options) : options
       if (started === undefined) {
-        yield { title, outcome: 'skip', remark: 'this kid is our own', output: [] }
+        yield { title, outcome: 'skip', remark: "this is preforkd's own kid", output: [] }
         continue
       }
       // A kid that has said that it leaves may do so, so start another.

@@ -7,7 +7,7 @@ import type { Answered, Trial } from './trial.js'
 const mostSlots = 64
 
 const takesNone = ({ kid }: Trial) => {
-  if (!kid.takesStanding) return 'it has not said "idle SLOTS next"'
+  if (!kid.takesStanding) return 'it did not send "idle SLOTS next"'
   return kid.slots > mostSlots ? `it has more than ${mostSlots} slots to fill` : undefined
 }
 

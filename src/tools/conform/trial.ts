@@ -71,7 +71,7 @@ export class Trial {
   async ready(): Promise<void> {
     const look = () => (this.kid.slots > 0 ? true : undefined)
     const hint =
-      '; it is to be written to the descriptor in PREFORKD_STATUS_FD, with a newline and past any buffer, and a kid that is only slow needs a longer --ready-timeout'
+      '; write it to the descriptor in PREFORKD_STATUS_FD, with a newline and unbuffered, or raise --ready-timeout if the kid is just slow'
     await this.kid.until(look, this.limits.ready, '"idle SLOTS"', { hint })
   }
 
@@ -120,11 +120,11 @@ export class Trial {
     const gone = listener.depthKnown ? before - waiting(listener) : answer.count
     if (answer.count !== gone) {
       throw new Failure(
-        `expected what it accepts to be gone from the queue, but it said "accepted ${seq} ${answer.count}", and ${gone} of ${before} are gone`,
+        `expected accepted connections to leave the queue, but it sent "accepted ${seq} ${answer.count}", and ${gone} of ${before} are gone`,
       )
     }
     if (answer.count < Math.min(least, most)) {
-      throw new Failure(`expected ${expected}, but it said "accepted ${seq} ${answer.count}"`)
+      throw new Failure(`expected ${expected}, but it sent "accepted ${seq} ${answer.count}"`)
     }
     return { seq, clients: queue.splice(0, answer.count) }
   }
@@ -140,8 +140,8 @@ export class Trial {
   async finish({ seq, clients }: Answered): Promise<void> {
     for (const client of clients) client.say(this.limits.send)
     const closed = () => (clients.every((client) => client.closed) ? true : undefined)
-    const expected = `the connection to be closed after its client had sent ${JSON.stringify(this.limits.send)} and ended its half`
-    const hint = '; if it waits for something else from a client, say what with --send'
+    const expected = `the connection to be closed after its client had sent ${JSON.stringify(this.limits.send)} and closed its side`
+    const hint = '; if it expects other input from a client, specify that with --send'
     // The kid's end may be noticed before that of its last connection.
     await this.kid.until(closed, this.limits.done, expected, { mayEnd: true, hint })
     await this.untilDone({ seq, clients })
@@ -160,7 +160,7 @@ export class Trial {
       if (this.kid.parked > 0) return true
       return performance.now() > until ? false : undefined
     }
-    return this.kid.until(look, this.limits.accept + parksWithin, 'it to live on')
+    return this.kid.until(look, this.limits.accept + parksWithin, 'it to keep running')
   }
 
   /** Serves one connection from beginning to end. */
@@ -171,10 +171,10 @@ export class Trial {
 
   /** Waits until the kid has left by itself and has finished its connections. Returns how it ended. */
   async untilGone(limit = this.limits.done): Promise<KidEnd> {
-    const end = await this.kid.until(() => this.kid.end, limit, 'the kid to end')
+    const end = await this.kid.until(() => this.kid.end, limit, 'the kid to exit')
     if (this.kid.held > 0) {
       throw new Failure(
-        `expected it to finish first, but it ${howItEnded(end)} with a connection in hand`,
+        `expected it to finish first, but it ${howItEnded(end)} with an open connection`,
       )
     }
     return end
@@ -197,7 +197,7 @@ export class Trial {
         if (client.error === 'ECONNREFUSED') break
         client.drop()
         if (performance.now() > limit) {
-          const still = `a process still listens after ${formatDuration(this.limits.done)}`
+          const still = `a process is still listening after ${formatDuration(this.limits.done)}`
           throw new Failure(`expected the listeners to be closed ${when}, but ${still}`)
         }
         await new Promise((resolve) => setTimeout(resolve, tryAgain))
@@ -208,7 +208,9 @@ export class Trial {
   /** Throws Failure if the kid has made a listener blocking. That would affect the parent and all other kids. */
   checkListeners(): void {
     if (this.#places.some(({ listener }) => !isNonBlocking(listener.fd))) {
-      throw new Failure('expected the listeners to stay non-blocking, but the kid has changed that')
+      throw new Failure(
+        'expected the listeners to stay non-blocking, but the kid made them blocking',
+      )
     }
   }
 

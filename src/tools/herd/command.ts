@@ -16,9 +16,7 @@ const progressBeat = 10_000
 /** Runs the lab. Resolves to the exit code. Throws UsageError before anything has started. */
 export async function runHerd(texts: HerdTexts): Promise<number> {
   if (process.platform !== 'linux') {
-    throw new UsageError(
-      `herd measures what the kernel of Linux does: it cannot be run on ${process.platform}`,
-    )
+    throw new UsageError(`herd measures the Linux kernel: it cannot run on ${process.platform}`)
   }
   const options = readLabOptions(texts, () => Math.floor(Math.random() * 1_000_000))
   checkGrants(options)
@@ -57,24 +55,26 @@ function tell(lines: readonly ResultLine[], out: string | undefined, interrupted
   const [run, ...others] = lines
   if (run?.type !== 'run') return
   process.stdout.write(`${formatTables(lines)}\n`)
-  if (interrupted) process.stderr.write('preforkd herd: interrupted; this is what there is\n')
+  if (interrupted) process.stderr.write('preforkd herd: interrupted; the results are partial\n')
   if (out === undefined) return
   const all: [RunLine, ...ResultLine[]] = [run, ...others]
-  process.stderr.write(`preforkd herd: the report is ${writeReport(out, all)}\n`)
+  process.stderr.write(`preforkd herd: report written to ${writeReport(out, all)}\n`)
 }
 
 /** Creates an empty file for the records. */
 function openRecords(directory: string): string {
   const file = join(directory, 'results.jsonl')
   if (existsSync(file)) {
-    throw new UsageError(`--out ${directory} has a results.jsonl already: choose another directory`)
+    throw new UsageError(
+      `--out ${directory} already contains a results.jsonl: choose another directory`,
+    )
   }
   try {
     mkdirSync(directory, { recursive: true })
     writeFileSync(file, '', { flag: 'wx' })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    throw new UsageError(`--out ${directory} cannot be written to: ${code}`)
+    throw new UsageError(`--out ${directory} is not writable: ${code}`)
   }
   return file
 }

@@ -30,19 +30,21 @@ function herdCommand(onTexts: (texts: HerdTexts) => void): Command {
     `(default: ${labDefaults[name]}; with --quick: ${quickDefaults[name]})`
   // biome-ignore format: one a line
   const flags: readonly (readonly [flag: string, meaning: string])[] = [
-    ['--strategies <NAMES>', 'Which to compare, separated by commas (default: all that can be had here).'],
-    ['--shapes <NAMES>', `Under which loads (default: all; with --quick: ${quickDefaults.shapes}).`],
-    ['--kids <NUMBERS>', `With how many kids, 1 to 64, for each shape but sweep ${standard('kids')}.`],
-    ['--rounds <N>', `How often, each time in another order ${standard('rounds')}.`],
-    ['--seconds <N>', `How long each measurement takes ${standard('seconds')}.`],
-    ['--clients <N>', `For saturate: connections open at once (default: ${labDefaults.clients}).`],
-    ['--rate <N>', `For open and stall: connections a second (default: ${labDefaults.rate}).`],
-    ['--seed <N>', 'Of orders and arrivals (default: a random one, which is printed).'],
-    ['--out <DIR>', 'Where to write results.jsonl, report.html and plots; none are written without.'],
-    ['--quick', 'A first look: ends within a minute.'],
+    ['--strategies <NAMES>', 'Strategies to compare, separated by commas (default: all that this machine supports).'],
+    ['--shapes <NAMES>', `Load shapes to run (default: all; with --quick: ${quickDefaults.shapes}).`],
+    ['--kids <NUMBERS>', `Numbers of kids, 1 to 64, for every shape except sweep ${standard('kids')}.`],
+    ['--rounds <N>', `Number of rounds, each in a different order ${standard('rounds')}.`],
+    ['--seconds <N>', `Duration of each measurement ${standard('seconds')}.`],
+    ['--clients <N>', `For saturate: concurrent connections (default: ${labDefaults.clients}).`],
+    ['--rate <N>', `For open and stall: connections per second (default: ${labDefaults.rate}).`],
+    ['--seed <N>', 'Seed for the order of strategies and for arrivals (default: random, and printed).'],
+    ['--out <DIR>', 'Directory for results.jsonl, report.html and plots; without it, no files are written.'],
+    ['--quick', 'A short run that finishes within a minute.'],
   ]
   const command = new Command('herd')
-    .description('Measure ways for kids to share a listener: whom they wake, and what it costs.')
+    .description(
+      'Compare ways for kids to share a listener: how many wake up, and what that costs.',
+    )
     .usage('[options]')
     .helpOption('--help', 'Print this help.')
   for (const [flag, meaning] of flags) command.option(flag, meaning)
@@ -50,21 +52,21 @@ function herdCommand(onTexts: (texts: HerdTexts) => void): Command {
     .addHelpText(
       'after',
       `
-Strategies (those with Node.js around the connection come last):
+Strategies (full Node.js servers come last):
 ${listed(strategies)}
 
-Shapes of load:
+Load shapes:
 ${listed(shapes)}
 
-Each strategy runs with the same kids, and they are measured in turns; figures are medians of the
-rounds with their range. Everything is on loopback and on this machine: Linux only. Progress goes to
-standard error; interrupted (Ctrl-C), it prints and writes what it has.`,
+All strategies run the same kids and are measured in turn. Results are medians over the rounds, with
+their range. All traffic stays on loopback. Linux only. Progress goes to standard error. After Ctrl-C,
+the partial results are printed and saved.`,
     )
     .action((texts: HerdTexts, { args }: Command) => {
       const [stray] = args
       if (stray === undefined) return onTexts(texts)
       throw new UsageError(
-        `unexpected argument ${JSON.stringify(stray)}: what to measure is given by flags, as in --strategies accept,poll`,
+        `unexpected argument ${JSON.stringify(stray)}: use flags to choose what to measure, as in --strategies accept,poll`,
       )
     })
 }

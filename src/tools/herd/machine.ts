@@ -74,7 +74,7 @@ function whyNoReusePort(): string | undefined {
     return undefined
   } catch (error) {
     if (!(error instanceof SystemError)) throw error
-    return `the system has no SO_REUSEPORT (${error.code})`
+    return `the system does not support SO_REUSEPORT (${error.code})`
   }
 }
 
@@ -82,5 +82,5 @@ function whyNoReusePort(): string | undefined {
 export function whyNoClusterReusePort(version: string): string | undefined {
   const [major = 0, minor = 0] = version.split('.').map(Number)
   if (major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12)) return undefined
-  return `Node.js ${version} has no listen({ reusePort }): 22.12 and 23.1 have`
+  return `Node.js ${version} does not support listen({ reusePort }): it requires 22.12 or 23.1`
 }

@@ -214,15 +214,15 @@ export function warningsOf(figures: {
   if (failed > 0) warnings.push(`${failed} connections failed.`)
   if (overflows > 0 || drops > 0)
     warnings.push(`Listeners of this machine overflowed ${overflows} times and dropped ${drops}.`)
-  if (saturated) warnings.push('The client was the bottleneck: capacity is that of the client.')
+  if (saturated) warnings.push('The client was the bottleneck, so this measures its capacity.')
   if (others > tooShared)
     warnings.push(
-      `Other programs had ${Math.round(others * 100)} % of all cores: trust counts, not times.`,
+      `Other programs used ${Math.round(others * 100)} % of all cores: trust the counts, not the times.`,
     )
   if (answered > 0 && total !== answered + failed && failed === 0)
-    warnings.push(`Kids accepted ${total} connections, but the client had ${answered}.`)
+    warnings.push(`Kids accepted ${total} connections, but the client completed ${answered}.`)
   if (total > 0 && total < 20 * accepted.length)
-    warnings.push('Fewer than 20 connections a kid: their spread says little.')
+    warnings.push('Fewer than 20 connections per kid: their distribution is not meaningful.')
   return warnings
 }
 

@@ -10,8 +10,8 @@ export interface Shape {
 export const shapes = [
   { name: 'trickle', meaning: 'one connection at a time, 2 ms between them, all kids idle: the herd at its purest' },
   { name: 'open', meaning: 'Poisson arrivals at a fixed rate, latency from the intended time' },
-  { name: 'saturate', meaning: 'clients in a closed loop: capacity, and nothing else' },
-  { name: 'burst', meaning: 'a connection for each kid at once, 1 ms of work each: time to the last reply' },
+  { name: 'saturate', meaning: 'clients in a closed loop: measures capacity only' },
+  { name: 'burst', meaning: 'one simultaneous connection per kid, 1 ms of work each: time to the last reply' },
   { name: 'stall', meaning: 'Poisson arrivals, 1 % of them hold a kid for 50 ms: latency of the others' },
   { name: 'sweep', meaning: 'trickle with 1, 2, 4 ... 64 kids' },
 ] as const satisfies readonly Shape[]

@@ -11,28 +11,29 @@ export type Showing =
 /** Makes both subcommands of `herd`. `onShowing` gets what to show. */
 export function showingCommands(onShowing: (showing: Showing) => void): Command[] {
   const report = new Command('report')
-    .description('Draw the report of a run again, from its results.jsonl.')
+    .description('Regenerate the report of a run from its results.jsonl.')
     .usage('FILE.jsonl [--out DIR]')
     .helpOption('--help', 'Print this help.')
     .argument('[FILE]')
-    .option('--out <DIR>', 'Where to write report.html and plots (default: beside the file).')
+    .option('--out <DIR>', 'Where to write report.html and plots (default: next to the file).')
     .action((file: string | undefined, { out }: { out?: string }, { args }: Command) => {
-      onShowing({ show: 'report', file: only(file, args, 'report', 'the file of a run'), out })
+      onShowing({ show: 'report', file: only(file, args, 'report', 'a results file'), out })
     })
   const watch = new Command('watch')
-    .description('Look at a running server once a second: what its kids do, and its queues.')
+    .description(
+      'Sample a running server once per second: the activity of its kids, and its queues.',
+    )
     .usage('PID [--seconds N]')
     .helpOption('--help', 'Print this help.')
     .argument('[PID]')
-    .option('--seconds <N>', 'End after so many (default: at SIGINT).')
+    .option('--seconds <N>', 'Stop after this many seconds (default: run until SIGINT).')
     .addHelpText(
       'after',
       `
-PID is the parent of a server of any kind. Its kids are its children or, where it has one child only,
-the children of that. vol/s and invol/s are context switches a second: those a kid asked for by
-waiting, which is each time it was woken, and those forced on it. CPU is of one core; delay is how
-long it was ready and waited for a core. Of processes that are not yours, and without root, the
-queues are not known. Linux only.`,
+PID is the parent process of any preforking server. Its kids are its children, or its grandchildren if
+it has only one child. vol/s and invol/s are voluntary and involuntary context switches per second;
+each wakeup counts as a voluntary one. CPU is relative to one core. delay is the time spent runnable
+but waiting for a core. Showing the queues of another user's processes requires root. Linux only.`,
     )
     .action((pid: string | undefined, { seconds }: { seconds?: string }, { args }: Command) => {
       onShowing({ show: 'watch', pid: only(pid, args, 'watch', 'the pid of a server'), seconds })
@@ -41,7 +42,7 @@ queues are not known. Linux only.`,
 }
 
 function only(value: string | undefined, args: readonly string[], name: string, what: string) {
-  if (value === undefined) throw new UsageError(`herd ${name} must be given ${what}`)
+  if (value === undefined) throw new UsageError(`herd ${name} requires ${what}`)
   if (args.length > 1) throw new UsageError(`unexpected argument ${JSON.stringify(args[1])}`)
   return value
 }

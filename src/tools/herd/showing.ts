@@ -21,7 +21,7 @@ export async function runShowing(showing: Showing): Promise<number> {
 async function watchServer(pid: number, seconds: number): Promise<void> {
   if (process.platform !== 'linux') {
     throw new UsageError(
-      `herd watch reads /proc as Linux has it: there is none on ${process.platform}`,
+      `herd watch requires the /proc of Linux, which ${process.platform} does not have`,
     )
   }
   const ended = new AbortController()
@@ -48,7 +48,7 @@ const mostPid = 4_194_304
 function pidOf(text: string): number {
   const pid = /^\d{1,7}$/.test(text) ? Number(text) : 0
   if (pid < 1 || pid > mostPid) {
-    throw new UsageError(`PID must be the number of a process, not ${JSON.stringify(text)}`)
+    throw new UsageError(`PID must be a process ID, not ${JSON.stringify(text)}`)
   }
   return pid
 }

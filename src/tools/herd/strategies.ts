@@ -21,9 +21,9 @@ export const strategies = [
   { name: 'reuseport', kind: 'lab', meaning: 'a listener for each kid, by SO_REUSEPORT' },
   { name: 'flock', kind: 'lab', meaning: 'a file lock held around a blocking accept' },
   { name: 'command', kind: 'lab', meaning: 'a parent orders one idle kid at a time to accept' },
-  { name: 'queue', kind: 'lab', meaning: 'a parent orders as many idle kids as connections wait' },
+  { name: 'queue', kind: 'lab', meaning: 'a parent orders one idle kid per waiting connection' },
   { name: 'preforkd', kind: 'server', meaning: 'preforkd, with a trivial handler' },
-  { name: 'cluster-rr', kind: 'server', meaning: 'node:cluster, round-robin: the primary accepts and passes' },
+  { name: 'cluster-rr', kind: 'server', meaning: 'node:cluster, round-robin: the primary accepts and distributes' },
   { name: 'cluster-none', kind: 'server', meaning: 'node:cluster, SCHED_NONE: every kid watches one listener' },
   { name: 'cluster-reuseport', kind: 'server', meaning: 'node:cluster, listen({ reusePort: true })' },
 ] as const satisfies readonly Strategy[]

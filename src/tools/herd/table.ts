@@ -73,7 +73,7 @@ export function formatRun({ machine, kernel, node, commit, version, options }: R
   return [
     `${machine.cores} x ${machine.cpu}, ${gigabytes} GiB, ${kernel}, Node.js ${node}, ${ours}`,
     `loopback, client on the same cores; ${options.rounds} rounds of ${options.seconds} s, seed ${options.seed}, ${options.clients} clients, ${options.rate}/s`,
-    'Per connection, median of the rounds; kids, and in brackets the parent. Jain: 1 is even; in brackets, for a random spread.',
+    'Per connection, median of the rounds; values for kids, with the parent in parentheses. Jain: 1 is even; in parentheses, the value for a random distribution.',
     'x: the ratio to the baseline in the same round, median of the rounds; not resolved: the rounds disagree, or are fewer than 3.',
   ].join('\n')
 }
@@ -231,12 +231,12 @@ function notes(lines: readonly ResultLine[]): string[] {
   return [...found.values()].map(({ warning, places }) => {
     const distinct = [...new Set(places)]
     const where = distinct.length > mostPlaces ? '' : `: ${distinct.join(', ')}`
-    return `Note: ${warning} The same or similar in ${places.length} of ${measured.length} measurements${where}.`
+    return `Note: ${warning} Similar warnings apply to ${places.length} of ${measured.length} measurements${where}.`
   })
 }
 
 function unavailable(lines: readonly ResultLine[]): string[] {
   return lines
     .filter((line) => line.type === 'unavailable')
-    .map(({ strategy, reason }) => `${strategy} is left out: ${reason}`)
+    .map(({ strategy, reason }) => `${strategy} was skipped: ${reason}`)
 }

@@ -13,10 +13,12 @@ export function configurationOf(
   { file, deploys }: { file: string; deploys: boolean },
 ): string {
   const servers = apps.filter(({ leftOut }) => leftOut === undefined)
-  const lines = [`// Made of ${basename(file)} by preforkd migrate. Try it with: preforkd --check`]
-  if (deploys) lines.push('// deploy has no counterpart: preforkd only runs servers.')
+  const lines = [
+    `// Generated from ${basename(file)} by preforkd migrate. Test it with: preforkd --check`,
+  ]
+  if (deploys) lines.push('// deploy has no equivalent: preforkd only runs servers.')
   for (const { name, leftOut } of apps) {
-    if (leftOut !== undefined) lines.push(comment(`${name} is left out: ${leftOut}`))
+    if (leftOut !== undefined) lines.push(comment(`${name} was skipped: ${leftOut}`))
   }
   const needsCores = servers.some(({ settings }) => settings.some(({ code }) => code !== undefined))
   if (needsCores) lines.push('', "import { availableParallelism } from 'node:os'")

@@ -31,7 +31,7 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
   const { apps, pm2, deploy } = exported as Pm2App
   const found = [apps ?? pm2 ?? exported].flat()
   if (found.length === 0 || !found.every(isApp)) {
-    throw new UsageError(`${file} must have apps, each an object with script, as for pm2`)
+    throw new UsageError(`${file} must define apps as for pm2, each an object with a script`)
   }
   return { file, apps: found, asked, deploys: deploy !== undefined }
 }
@@ -45,7 +45,7 @@ async function load(file: string, asked: Set<string>): Promise<object> {
   const type = extname(file)
   if (type === '.yml' || type === '.yaml') {
     throw new UsageError(
-      `${file} is YAML, which preforkd does not read: make JSON of it, as with npx js-yaml ${basename(file)}`,
+      `${file} is YAML, which preforkd cannot read: convert it to JSON, for example with npx js-yaml ${basename(file)}`,
     )
   }
   const why = whyUnreadable(file)
@@ -54,7 +54,7 @@ async function load(file: string, asked: Set<string>): Promise<object> {
     const exported = type === '.json' ? readJson(file) : await run(file, asked)
     if (typeof exported === 'object' && exported !== null) return exported
   } catch (error) {
-    throw new UsageError(`${file} does not load: ${firstLine(error)}`)
+    throw new UsageError(`${file} failed to load: ${firstLine(error)}`)
   }
   throw new UsageError(`${file} must export an object or a list of apps, as for pm2`)
 }

@@ -37,8 +37,8 @@ export function fieldsOf(app: Readonly<Record<string, unknown>>): Map<string, un
 /** The variable in which pm2 and preforkd number the processes, unless pm2 is given another. */
 export const instanceName = 'NODE_APP_INSTANCE'
 
-const replaced = 'a kid that ends is replaced, after pauses that grow'
-const oneLog = 'the log is JSON, with the time in each line'
+const replaced = 'a kid that exits is restarted, with exponential backoff'
+const oneLog = 'the log is JSON, with a timestamp in each line'
 const notNeeded = 'not needed here'
 
 /** Fields that are no options. */
@@ -48,13 +48,12 @@ const notes: Readonly<Record<string, string>> = {
   ...{ merge_logs: oneLog, log_date_format: oneLog, time: oneLog, log_type: oneLog },
   ...{ exec_mode: '', interpreter: '', username: '', ignore_watch: '', watch_options: '' },
   watch_delay: '',
-  watch: 'while developing, start it with preforkd --watch',
-  increment_var: 'all kids share one port; NODE_APP_INSTANCE is the place of each, from 0',
-  shutdown_with_message: 'the program hears SIGTERM, or SIGINT if it listens for that alone',
-  listen_timeout:
-    'a kid may take as long as it needs to come up, and the old kids serve until then',
-  stop_exit_codes: 'a kid that ends with 125 stops the whole server',
-  disable_logs: "that is logLevel 'silent'",
+  watch: 'for development, start it with preforkd --watch',
+  increment_var: 'all kids share one port; NODE_APP_INSTANCE is the index of each, starting at 0',
+  shutdown_with_message: 'the app receives SIGTERM, or SIGINT if it handles only that',
+  listen_timeout: 'a kid may take as long as it needs to start, and the old kids serve until then',
+  stop_exit_codes: 'a kid that exits with code 125 stops the whole server',
+  disable_logs: "use logLevel 'silent'",
   ...{ treekill: notNeeded, force: notNeeded, vizion: notNeeded, pmx: notNeeded },
   ...{ automation: notNeeded, windowsHide: notNeeded, kill_retry_time: notNeeded },
 }
@@ -69,12 +68,12 @@ const options: Readonly<Record<string, (value: unknown) => Outcome>> = {
   uid: (value) => ({ option: 'user', value }),
   gid: (value) => ({ option: 'group', value }),
   pid_file: (value) => ({ option: 'pidFile', value: pathOf(value) }),
-  cron_restart: (value) => `put this into your crontab: ${value} preforkd ctl --name NAME reload`,
+  cron_restart: (value) => `add this to your crontab: ${value} preforkd ctl --name NAME reload`,
 }
 
 /** What becomes of a field; an empty text if there is nothing to say. */
 export function outcomeOf(field: string, value: unknown): Outcome {
-  return options[field]?.(value) ?? notes[field] ?? 'no counterpart'
+  return options[field]?.(value) ?? notes[field] ?? 'no equivalent'
 }
 
 /** pm2 counts from the cores: `max` or 0 is one for each, and -1 leaves one free. */

@@ -21,22 +21,23 @@ export const migrate: Subcommand = {
 /** Makes the subcommand. `onAsked` gets what was asked for. */
 function migrateCommand(onAsked: (migration: Migration) => void): Command {
   return new Command('migrate')
-    .description('Print a configuration made of an ecosystem.config.js of pm2.')
+    .description('Convert a pm2 ecosystem.config.js, and print the preforkd configuration.')
     .usage('FILE [options]')
     .helpOption('--help', 'Print this help.')
-    .option('--env <NAME>', 'Take over the variables of env_NAME too, as pm2 does with this flag.')
-    .option('--only <NAME>', 'Take over only the app with this name.')
+    .option('--env <NAME>', 'Also include the variables of env_NAME, as pm2 does with this flag.')
+    .option('--only <NAME>', 'Convert only the app with this name.')
     .allowExcessArguments()
     .addHelpText(
       'after',
       `
-FILE is .js, .cjs, .mjs or .json. Its code is run. Write the result beside it:
+FILE is a .js, .cjs, .mjs or .json file; its code is executed. Save the result next to it:
 preforkd migrate ecosystem.config.js > preforkd.config.mjs
-Comments in it say what pm2 had and preforkd has not, and what to do instead.`,
+Comments in the result list the pm2 settings that have no equivalent, and what to do instead.`,
     )
     .action((flags: MigrateFlags, { args }: Command) => {
       const [file, stray] = args
-      if (file === undefined) throw new UsageError('say which file, as in ecosystem.config.js')
+      if (file === undefined)
+        throw new UsageError('migrate requires a file, such as ecosystem.config.js')
       if (stray !== undefined) throw new UsageError(`unexpected argument ${JSON.stringify(stray)}`)
       onAsked({ file, ...flags })
     })

@@ -28,8 +28,8 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
   }
   const [first] = chosen
   if (first !== undefined && chosen.every(({ leftOut }) => leftOut !== undefined)) {
-    const more = chosen.length === 1 ? '' : `, and the ${chosen.length - 1} others neither`
-    throw new UsageError(`${first.name} is no server for preforkd${more}: ${first.leftOut}`)
+    const more = chosen.length === 1 ? '' : `, nor can the ${chosen.length - 1} others`
+    throw new UsageError(`${first.name} cannot run under preforkd${more}: ${first.leftOut}`)
   }
   return configurationOf(chosen, { file, deploys })
 }

@@ -59,9 +59,9 @@ export function programOf(words: readonly string[], from: string, depth = 0): No
     const [script = '', ...args] = rest[0] === 'run' ? rest.slice(1) : rest
     const line = scriptOf(script, from)
     if (line === undefined) {
-      return `${[name, ...rest].join(' ')} is no script of ${join(from, 'package.json')}`
+      return `${[name, ...rest].join(' ')} is not a script in ${join(from, 'package.json')}`
     }
-    if (shellSigns.test(line)) return `${name} runs a line for the shell: ${line}`
+    if (shellSigns.test(line)) return `${name} runs a shell command: ${line}`
     return again([...wordsOf(line), ...args.filter((arg) => arg !== '--')])
   }
   return others.test(name) ? notOfNode(first) : inFile(first, rest, from)
@@ -71,7 +71,7 @@ function byNode(words: readonly string[], from: string): NodeProgram | string {
   let at = 0
   while (words[at]?.startsWith('-')) at += withValue.test(words[at] as string) ? 2 : 1
   const [file, ...args] = words.slice(at)
-  if (file === undefined) return 'node has no program'
+  if (file === undefined) return 'node is called without a script'
   return { path: found(resolve(from, file)), args, nodeArgs: words.slice(0, at), env: {} }
 }
 
@@ -91,7 +91,7 @@ function inFile(file: string, args: readonly string[], from: string): NodeProgra
 }
 
 function notOfNode(file: string): string {
-  return `${file} is no program of Node.js`
+  return `${file} is not a Node.js script`
 }
 
 /** The file behind a command of an installed package that has the same name, such as `next`. */

@@ -26,7 +26,7 @@ export class Sheet {
       this.settings.push(outcome)
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
-      this.note(`left out, because ${reasonOf(error)}`, field)
+      this.note(`omitted, because ${reasonOf(error)}`, field)
     }
   }
 

@@ -53,10 +53,10 @@ export function translate(app: Pm2App, place: Place): Migrated {
   if (!fields.has('instances')) sheet.set('kids', 1, 'instances')
   if (isWithout.test(`${name} ${basename(program.path)}`) && !fields.has('port')) {
     sheet.set('listen', 'off', 'name')
-    sheet.note('its name says that it has no clients: leave this out if it listens', 'listen')
+    sheet.note('its name suggests that it has no clients: remove this if it listens', 'listen')
   }
   if (fields.has('wait_ready')) {
-    sheet.note("leave waitReady out if the program never calls process.send('ready')", 'wait_ready')
+    sheet.note("remove waitReady if the app never calls process.send('ready')", 'wait_ready')
   }
   for (const [field, value] of fields) {
     if (!together.has(field) && !field.startsWith('env_')) sheet.add(outcomeOf(field, value), field)
@@ -74,7 +74,10 @@ function addNodeArgs(
 ): void {
   let given = listOf(fields.get('node_args'))
   if (given.length > 0 && /ts-node$/.test(String(fields.get('interpreter')))) {
-    sheet.note('give them to ts-node by its variables, such as TS_NODE_PROJECT', 'node_args')
+    sheet.note(
+      'pass them to ts-node as environment variables, such as TS_NODE_PROJECT',
+      'node_args',
+    )
     given = []
   }
   if (fields.has('source_map_support')) given.push('--enable-source-maps')
@@ -93,10 +96,11 @@ function addLog(sheet: Sheet, fields: Fields, cwd: string, place: Place): void {
   if (first !== undefined) {
     const file = resolve(cwd, String(pathOf(fields.get(first))))
     sheet.set('logFile', written(file, place), first)
-    if (!existsSync(dirname(file))) sheet.note('make its directory first, as pm2 did', 'logFile')
+    if (!existsSync(dirname(file)))
+      sheet.note('create its directory first; pm2 did that automatically', 'logFile')
   }
   for (const field of given) {
-    if (field !== first) sheet.note('there is one log: see logFile', field)
+    if (field !== first) sheet.note('there is a single log: see logFile', field)
   }
 }
 
@@ -104,11 +108,14 @@ function addVariables(sheet: Sheet, fields: Fields, program: NodeProgram, place:
   const { env, inherited } = variablesOf(fields, program, place)
   if (Object.keys(env).length > 0) sheet.set('env', env, 'env')
   for (const variable of inherited) {
-    sheet.note('not written, as it comes from the environment: set it there for preforkd', variable)
+    sheet.note(
+      'omitted, because it comes from the environment: set it there for preforkd',
+      variable,
+    )
   }
   for (const field of fields.keys()) {
     if (!field.startsWith('env_') || field === `env_${place.environment}`) continue
-    sheet.note(`for this one, add --env ${field.slice(4)} to migrate`, field)
+    sheet.note(`to use this one, add --env ${field.slice(4)} to migrate`, field)
   }
 }
 
@@ -122,17 +129,17 @@ function nameOf(fields: Fields): string {
 /** The program, or why preforkd cannot serve it. */
 function programIn(fields: Fields, cwd: string): NodeProgram | string {
   if (fields.get('autorestart') === false && fields.has('cron_restart')) {
-    return `it runs once at its times, so put it into your crontab: ${fields.get('cron_restart')}`
+    return `it is a scheduled job, so add it to your crontab: ${fields.get('cron_restart')}`
   }
   const script = String(pathOf(fields.get('script')))
   if (script === 'serve' && 'PM2_SERVE_PATH' in objectOf(fields.get('env'))) {
-    return 'pm2 itself serves these files, so let nginx or another web server do that'
+    return 'pm2 itself serves these files, so use nginx or another web server instead'
   }
   const interpreter = String(fields.get('interpreter') ?? 'node')
   const before = /^(none|(.*\/)?node(@.*)?)$/.test(interpreter) ? [] : [interpreter]
   // pm2 gives a script with arguments in it to a shell.
   const program = programOf([...before, ...wordsOf(script), ...listOf(fields.get('args'))], cwd)
-  return typeof program === 'string' ? `${program}, so run it by systemd` : program
+  return typeof program === 'string' ? `${program}, so run it with systemd` : program
 }
 
 function listOf(given: unknown): string[] {

@@ -31,7 +31,7 @@ export async function runSimulate(simulation: Simulation): Promise<number> {
     const where = choice.name && `${choice.name}: `
     rows.push(row)
     if (kids !== undefined) answers.push(`${where}${inWords(kids, size, hostsOf(choice.texts))}`)
-    else answers.push(`${where}no pool of up to ${mostKids} kids keeps ${target}`)
+    else answers.push(`${where}no pool of up to ${mostKids} kids meets ${target}`)
     isKept &&= kids !== undefined
   }
   process.stdout.write(`${[tableOf(rows), ...answers].join('\n')}\n`)
@@ -51,7 +51,7 @@ async function search(
   const given = sizes.find((size) => texts[size] !== undefined)
   if (given !== undefined) {
     throw new UsageError(
-      `--target and ${flagName(given)} contradict each other: it finds how many kids there must be`,
+      `--target and ${flagName(given)} cannot be combined: --target determines the number of kids`,
     )
   }
   const isKept = targetOf(target)
@@ -71,10 +71,12 @@ async function search(
 function inWords(kids: number, size: number | undefined, hosts: number): string {
   const where = hosts === 1 ? '' : ' on each host'
   const [are, need] =
-    kids === 1 ? [`1 kid${where} is`, 'it needs'] : [`${kids} kids${where} are`, 'they need']
+    kids === 1
+      ? [`1 kid${where} is`, 'its memory use']
+      : [`${kids} kids${where} are`, 'their memory use']
   return size === undefined
-    ? `${are} enough; without --memory nobody knows what ${need}`
-    : `${are} enough; ${need} ${formatSize(kids * size)}`
+    ? `${are} enough; pass --memory to estimate ${need}`
+    : `${are} enough; ${need} is ${formatSize(kids * size)}`
 }
 
 function draw(file: string, rows: readonly Row[]): void {

@@ -24,22 +24,22 @@ export const simulatedOptions: readonly OptionName[] = textNames.filter((name) =
 
 // biome-ignore format: one a line
 const flags: readonly (readonly [flag: string, meaning: string])[] = [
-  ['--rate <N/s>', 'How many requests come, as in 300/s. They come by chance, and do not know of each other.'],
-  ['--service <PARTS>', "What a request costs its kid, as in '3ms cpu + 20ms wait'."],
-  ['--block <PART:TIME>', 'Some requests block their kid, as in 10%:50ms.'],
-  ['--from <FILE>', 'Instead of these three: requests that were recorded.'],
+  ['--rate <N/s>', 'Request rate, such as 300/s. Arrivals are random and independent (Poisson).'],
+  ['--service <PARTS>', "Time that a request takes in its kid, such as '3ms cpu + 20ms wait'."],
+  ['--block <PART:TIME>', 'Share of requests that block their kid, and for how long, such as 10%:50ms.'],
+  ['--from <FILE>', 'Replay recorded requests, instead of --rate, --service and --block.'],
   ['--timeout <TIME>', 'Clients hang up after this time. The result then includes goodput.'],
-  ['--cores <N>', 'Of the machine (default: as many as this one has).'],
-  ['--hosts <N>', 'How many such machines there are behind a balancer (default: 1).'],
-  ['--balance <HOW>', `What the balancer does: ${balances.join(', ')} (default: round-robin).`],
-  ['--clients <N>', `How many requests come in all (default: ${simulateDefaults.clients}).`],
+  ['--cores <N>', 'CPU cores per host (default: as many as this machine has).'],
+  ['--hosts <N>', 'Number of hosts behind a load balancer (default: 1).'],
+  ['--balance <HOW>', `Load balancing algorithm: ${balances.join(', ')} (default: round-robin).`],
+  ['--clients <N>', `Total number of requests (default: ${simulateDefaults.clients}).`],
   ['--kid-starts <TIME>', `CPU time until a new kid is up (default: ${simulateDefaults.kidStarts}).`],
-  ['--target <TEXT>', "Find the smallest pool that keeps this, as in 'p99 wait < 50ms'."],
-  ['--memory <SIZE>', 'What one kid needs, to say what the pool needs.'],
-  ['--out <FILE>', 'Where to draw the result, as SVG.'],
+  ['--target <TEXT>', "Find the smallest pool that meets this target, such as 'p99 wait < 50ms'."],
+  ['--memory <SIZE>', 'Memory per kid, used to estimate the memory of the pool.'],
+  ['--out <FILE>', 'Write the result as an SVG chart to this file.'],
   ['--seed <N>', `The same seed gives the same result (default: ${simulateDefaults.seed}).`],
-  ['--config <FILE>', 'The configuration file of the server; none is read without.'],
-  ['--only <NAME>', 'The server that is meant, if the file has several.'],
+  ['--config <FILE>', 'Configuration file of the server; by default, none is read.'],
+  ['--only <NAME>', 'The server to simulate, if the file defines several.'],
 ]
 
 export const simulate: Subcommand = {
@@ -52,13 +52,13 @@ export const simulate: Subcommand = {
 /** Makes the subcommand. `onAsked` gets what was asked for. */
 function simulateCommand(onAsked: (simulation: Simulation) => void): Command {
   const command = new Command('simulate')
-    .description('Tell how many kids and slots a load needs, without a server.')
+    .description('Estimate how many kids and slots a load needs, without running a server.')
     .usage("--rate N/s --service '3ms cpu + 20ms wait' [options]")
     .helpOption('--help', 'Print this help.')
   for (const [flag, meaning] of flags) command.option(flag, meaning)
   command.option(
     '--compare <NAME=VALUES>',
-    'Simulate each of these values, as in kids=4,8. Any flag can be compared, and several.',
+    'Simulate each of these values, such as kids=4,8. Works for any flag, and can be repeated.',
     (text: string, before: string[] = []) => [...before, text],
   )
   for (const name of simulatedOptions) {
@@ -73,15 +73,15 @@ function simulateCommand(onAsked: (simulation: Simulation) => void): Command {
     .addHelpText(
       'after',
       `
-PARTS follow one another, with + between them. Each is a time and what it is: cpu needs a core, wait
-lets the kid serve others, and block holds up the kid without a core. A time is 3ms, or it differs
-from request to request: exp MEAN, lognormal MEDIAN P99, or a FILE with milliseconds in each line.`,
+PARTS are joined with +. Each is a time followed by a kind: cpu occupies a core, wait lets the kid
+serve other requests, and block stalls the kid without using a core. A time is either fixed (3ms) or
+random: exp MEAN, lognormal MEDIAN P99, or a FILE with one number of milliseconds per line.`,
     )
     .action(({ compare = [], ...texts }: OptionValues, { args }: Command) => {
       const [stray] = args
       if (stray === undefined) return onAsked({ texts, compare })
       throw new UsageError(
-        `unexpected argument ${JSON.stringify(stray)}: a value with blanks needs quotes, as in --service '3ms cpu + 20ms wait'`,
+        `unexpected argument ${JSON.stringify(stray)}: a value with spaces needs quotes, as in --service '3ms cpu + 20ms wait'`,
       )
     })
 }

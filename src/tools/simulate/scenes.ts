@@ -46,13 +46,15 @@ export function choicesOf({ texts, compare }: Simulation): Choice[] {
     if (!comparable.includes(name)) {
       const near = nearest(name, comparable)
       const hint = near === undefined ? '' : `, did you mean ${near}?`
-      throw new UsageError(`--compare must be like kids=4,8, and there is no ${written}${hint}`)
+      throw new UsageError(
+        `--compare must look like kids=4,8, but there is no option ${written}${hint}`,
+      )
     }
     if (!values.split(',').every((value) => value.trim() !== '')) {
-      throw new UsageError(`--compare must be like kids=4,8, not ${JSON.stringify(text)}`)
+      throw new UsageError(`--compare must look like kids=4,8, not ${JSON.stringify(text)}`)
     }
     if (texts[name] !== undefined) {
-      throw new UsageError(`${flagName(name)} and --compare ${text} contradict each other`)
+      throw new UsageError(`${flagName(name)} and --compare ${text} cannot be combined`)
     }
     choices = choices.flatMap((choice) =>
       values.split(',').map((value) => ({
@@ -81,7 +83,7 @@ export async function sceneOf(texts: Texts, cwd: string): Promise<Scene> {
   const { serves, backlog, fixed, given } = options
   if (serves.kind === 'server') {
     throw new UsageError(
-      'a server that accepts by itself gets no orders, so there is nothing to simulate',
+      'a server that accepts connections itself gets no orders, so there is nothing to simulate',
     )
   }
   const sizes = Object.fromEntries(given.map((name) => [name, options[name as keyof Options]]))
@@ -106,11 +108,11 @@ function loadOf(texts: Texts): Load {
   if (from !== undefined) {
     const other = [...loadNames, 'clients'].find((name) => texts[name] !== undefined)
     if (other === undefined) return recordedIn(from)
-    throw new UsageError(`--from and --${other} contradict each other: the file says who comes`)
+    throw new UsageError(`--from and --${other} cannot be combined: the file defines the load`)
   }
   if (rate === undefined || service === undefined) {
     throw new UsageError(
-      "simulate must know the load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE",
+      "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE",
     )
   }
   const work = block === undefined ? workOf(service) : withBlocks(workOf(service), block)

@@ -29,7 +29,7 @@ const faults: readonly Fault[] = [
       client.say('half')
       client.socket.end()
     },
-    log: /ended its side after 4 of 20 bytes/,
+    log: /closed its side after 4 of 20 bytes/,
   },
   {
     part: 'a client ends its side and waits for its answer',
@@ -45,7 +45,7 @@ const faults: readonly Fault[] = [
       await client.answered
       client.socket.resetAndDestroy()
     },
-    log: /writing to the client has failed: (EPIPE|ECONNRESET)/,
+    log: /writing to the client failed: (EPIPE|ECONNRESET)/,
   },
   {
     part: 'a client sends a byte at a time',
@@ -63,7 +63,7 @@ const faults: readonly Fault[] = [
     part: 'a client is silent, and the handler reads for ever',
     inject: 'a timeout of 200 ms',
     asks: 'silent',
-    log: /nothing more within 200 ms/,
+    log: /nothing for 200 ms/,
   },
   { part: 'the handler throws', inject: 'an error', asks: 'throw', log: /^the handler failed/ },
   {
@@ -83,7 +83,7 @@ export const blockingHandlers: readonly Row[] = faults.map(
     inject,
     without: {
       ...sameKids,
-      TLS: 'Node.js encrypts by events',
+      TLS: 'TLS in Node.js needs the event loop',
       program: 'programs of Node.js do not block so',
     },
     async run(bed) {

@@ -86,7 +86,7 @@ export const deaths: readonly Row[] = [
       const server = await bed.serve({ handler: path, kids: 2 })
       writeFileSync(path, 'process.exit(0)')
       await signal(server.kids[0] as number, 'SIGKILL')
-      await server.logged(/no further spawn for 2 s$/, 1, 20_000)
+      await server.logged(/pausing spawns for 2 s$/, 1, 20_000)
       // Two died together at most; five deaths, then one for each rest.
       assert.ok(server.events('spawn').length <= 2 + 7, `${server.events('spawn').length} spawns`)
       assert.equal(await server.client().ended, 'ok', 'the other one serves')
@@ -112,7 +112,7 @@ export const deaths: readonly Row[] = [
         maxKids: 2,
         minSpare: 2,
       })
-      await server.logged(/^kids misbehave .*: no further spawn for 2 s$/, 1, 20_000)
+      await server.logged(/^kids misbehave .*: pausing spawns for 2 s$/, 1, 20_000)
       assert.equal(await server.client().ended, 'ok', 'the first one serves')
       const spawns = server.events('spawn').length
       assert.ok(spawns <= 1 + 8, `${spawns} spawns`)
@@ -248,9 +248,9 @@ export const deaths: readonly Row[] = [
       // At most all three others each time.
       assert.ok(spawns <= 4 + 3 * (10 * seconds + 2), `${spawns} spawns in ${seconds} s`)
       // If the first kid of a reload was among the victims, its code counts as rejected.
-      const isFrozen = server.lines(/was rejected: no kid is started/).length > 0
+      const isFrozen = server.lines(/was rejected: no kids will be started/).length > 0
       assert.ok(spawns >= 7 || isFrozen, `${spawns} spawns`)
-      await server.logged(/no further spawn for \d+ s$|ended by SIGKILL/)
+      await server.logged(/pausing spawns for \d+ s$|ended by SIGKILL/)
     },
   },
 ]

@@ -134,7 +134,7 @@ export const encryption: readonly Row[] = [
       const [server, pair] = await serve(bed)
       const { kids } = server
       copyFileSync(makeCertificate(bed.directory).cert, pair.cert)
-      await assert.rejects(server.ask('reload'), /is not the key of the certificate in/)
+      await assert.rejects(server.ask('reload'), /does not match the certificate in/)
       assert.equal(await ask(server), fingerprint(pair), 'the old certificate serves')
       await server.hasKept(kids)
     },

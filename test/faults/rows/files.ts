@@ -126,7 +126,7 @@ export const files: readonly Row[] = [
       assert.equal(await server.client().ended, 'ok')
       await signal(victim, 'SIGKILL')
       // Those in its place cannot come up; it must not try for ever as fast as it can.
-      await server.logged(/no further spawn/, 1, 20_000)
+      await server.logged(/pausing spawns/, 1, 20_000)
       assert.equal(await server.client().servedBy(), other)
       const tried = server.lines(/ended with exit code/).length
       assert.ok(tried <= 20, `tried ${tried} times`)

@@ -18,8 +18,8 @@ async function serveHider(bed: Bed, how: string, mayEnd: readonly number[] = [])
 
 /** Ends what traces kid 1. */
 async function endTracer(server: Server): Promise<void> {
-  const { msg: line } = await server.logged(/^kid 1 .*: process \d+ traces it/)
-  await signal(Number(/process (\d+) traces/.exec(line)?.[1]), 'SIGKILL')
+  const { msg: line } = await server.logged(/^kid 1 .*: process \d+ is tracing it/)
+  await signal(Number(/process (\d+) is tracing/.exec(line)?.[1]), 'SIGKILL')
 }
 
 const needs = ['python3'] as const

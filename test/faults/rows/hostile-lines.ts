@@ -72,7 +72,7 @@ const wrong = [
     scripts: [...outOfTurn, 'leaving x', 'shutdown now'].map(
       (line) => `sleep 300; say ${line}; linger`,
     ),
-    reason: /^protocol: said \w+ before idle$/,
+    reason: /^protocol: sent \w+ before idle$/,
   },
 ].map(
   ({ number, fault, scripts, reason }): BuiltRow => ({

@@ -103,8 +103,8 @@ export const identity: readonly Row[] = [
     async run(bed) {
       const codes = [1, 2, 3]
       await bed.refused(['--user', 'no-such-user'], codes, /user "no-such-user" is not known/)
-      await bed.refused(['--user', 'root'], codes, /user must not be root/)
-      await bed.refused(['--user', '12345'], codes, /user 12345 has no group of its own/)
+      await bed.refused(['--user', 'root'], codes, /is root, which is not allowed/)
+      await bed.refused(['--user', '12345'], codes, /user 12345 has no primary group/)
       // Root in name only, as in a user namespace: setgroups is denied.
       const powerless = ['setpriv', '--bounding-set=-setgid', '--inh-caps=-setgid', '--']
       await bed.refused(['--user', 'nobody'], codes, /preforkd: /, { prefix: powerless })

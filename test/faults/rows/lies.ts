@@ -53,14 +53,14 @@ const lies: readonly Lie[] = [
     fault: 'a kid is stopped before it is up',
     script: 'stop; linger',
     options: beside,
-    kill: /^ready timeout: was not up within \d+ ms/,
+    kill: /^ready timeout: did not start within \d+ ms/,
   },
   {
     number: 7,
     fault: 'a kid never says that it is up',
     script: 'linger',
     options: beside,
-    kill: /^ready timeout: was not up within \d+ ms/,
+    kill: /^ready timeout: did not start within \d+ ms/,
   },
   {
     number: 10,
@@ -73,19 +73,19 @@ const lies: readonly Lie[] = [
     number: 18,
     fault: 'a kid closes the pipe of its orders, and lives',
     script: 'close commands; say idle 1; linger',
-    kill: /^closed its pipe: nobody can talk with it, and it lives on$/,
+    kill: /^closed its pipe: it is still running, but the parent cannot reach it$/,
   },
   {
     number: 18,
     fault: 'a kid closes the pipe of its answers, and lives',
     script: 'say idle 1; close status; linger',
-    kill: /^closed its pipe: nobody can talk with it, and it lives on$/,
+    kill: /^closed its pipe: it is still running, but the parent cannot reach it$/,
   },
   {
     number: 23,
     fault: 'a kid says idle twice',
     script: 'say idle 1; say idle 1; linger',
-    kill: /^protocol: said idle twice$/,
+    kill: /^protocol: sent idle twice$/,
   },
   {
     number: 24,
@@ -98,21 +98,21 @@ const lies: readonly Lie[] = [
     number: 24,
     fault: 'a kid answers twice',
     script: 'say idle 1; order; take; answer 0 1; answer 0 1; linger',
-    kill: /^protocol: answered order 1, but none is out$/,
+    kill: /^protocol: answered order 1, but no order is open$/,
     ...died,
   },
   {
     number: 24,
     fault: 'a kid says that it has accepted more than it was ordered',
     script: 'say idle 1; order; answer 0 2; linger',
-    kill: /^protocol: said it accepted 2 of the 1 it was ordered$/,
+    kill: /^protocol: reported 2 accepted, but the order was for 1$/,
     unanswered: 1,
   },
   {
     number: 24,
     fault: 'a kid says done too often',
     script: 'say idle 1; order; take; answer 0 1; serve; say done SEQ 1; say done SEQ 1; linger',
-    kill: /^protocol: said done of order 1, of which it holds nothing$/,
+    kill: /^protocol: reported done for order 1, but holds no connection from it$/,
   },
   {
     number: 26,
@@ -126,7 +126,7 @@ const lies: readonly Lie[] = [
     number: 28,
     fault: 'a flood of lines that are not lawful',
     script: `say idle 1; write ${hex('idle 1\n'.repeat(500))} 200; linger`,
-    kill: /^protocol: said idle twice$/,
+    kill: /^protocol: sent idle twice$/,
   },
   {
     number: 29,
@@ -139,7 +139,7 @@ const lies: readonly Lie[] = [
     number: 29,
     fault: 'nonsense, which the log quotes harmlessly',
     script: `say idle 1; order; write ${hex('\0\xff\x1b[2J"\n')}; linger`,
-    kill: /^protocol: "\\x00\\xff\\x1b\[2J\\"" is not a line of the protocol$/,
+    kill: /^protocol: "\\x00\\xff\\x1b\[2J\\"" is not a valid protocol line$/,
     unanswered: 1,
   },
   {
@@ -177,14 +177,14 @@ const lies: readonly Lie[] = [
     script: `say idle 1; ${'order; answer 0 0; '.repeat(20)}linger`,
     // A late answer is held against nobody. While another kid has an order too, one answer more is wanted.
     options: { kids: 2, pick: 'fair', lateAfter: 500 },
-    kill: /^accepts nothing: answered 0 \d times while connections waited/,
+    kill: /^accepts nothing: accepted nothing \d times in a row/,
   },
   {
     number: 34,
     fault: 'a kid says that it leaves, and stays',
     script: 'say idle 1; say leaving for good; linger',
     options: { ...alone, stopTimeout: 400 },
-    kill: /^stop timeout: was to leave and had not after \d+ ms$/,
+    kill: /^stop timeout: did not exit within [\d.]+ s$/,
   },
 ]
 

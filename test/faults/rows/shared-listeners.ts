@@ -17,20 +17,20 @@ interface Change {
   readonly where?: 'a port that was asked for' | 'a Unix socket'
 }
 
-const shut = 'was shut down, and who waited there was reset'
+const shut = 'was shut down, and waiting clients were reset'
 const changes: readonly Change[] = [
-  { number: 37, how: 'blocking', said: 'was made to block' },
+  { number: 37, how: 'blocking', said: 'was set to blocking mode' },
   { number: 38, how: 'shut', said: shut },
   { number: 38, how: 'shut', said: shut, where: 'a port that was asked for' },
   { number: 38, how: 'shut', said: shut, where: 'a Unix socket' },
-  { number: 39, how: 'backlog', said: 'was given another backlog' },
-  { number: 110, how: 'linger', said: 'was given another SO_LINGER' },
-  { number: 110, how: 'defer', said: 'was given another TCP_DEFER_ACCEPT' },
+  { number: 39, how: 'backlog', said: 'had its backlog changed' },
+  { number: 110, how: 'linger', said: 'had its SO_LINGER changed' },
+  { number: 110, how: 'defer', said: 'had its TCP_DEFER_ACCEPT changed' },
   { number: 110, how: 'connect', said: shut },
   {
     number: 110,
     how: 'blocking,backlog,defer',
-    said: 'was made to block, was given another backlog, was given another TCP_DEFER_ACCEPT',
+    said: 'was set to blocking mode, had its backlog changed, had its TCP_DEFER_ACCEPT changed',
   },
 ]
 
@@ -64,7 +64,7 @@ function rowOf({ number, how, said, where }: Change): BuiltRow {
       assert.equal(await server.client(`meddle ${how}`).ended, 'ok')
       const begun = performance.now()
       const traffic = load(server, 4)
-      const end = isUnix ? 'that cannot be undone' : 'put right'
+      const end = isUnix ? 'this cannot be repaired' : 'this was repaired'
       await server.logged(new RegExp(`^some kid has meddled with .*: it ${said}; ${end}$`))
       bed.figures['a changed listener is put right after'] = performance.now() - begun
       if (isUnix) {

@@ -104,7 +104,7 @@ export const sockets: readonly Row[] = [
       async run(bed) {
         const path = bed.path('s')
         const gone =
-          /^the file of unix:\S+ has gone, so no client can connect: reload to have it again$/
+          /^the file of unix:\S+ has gone, so no client can connect: reload to recreate it$/
         const flags = ['--kids', '1', '--ready-timeout', '1m']
         const server = await bed.command(['--listen', `unix:${path}`, ...flags])
         const [old = 0] = server.kids

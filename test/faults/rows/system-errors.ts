@@ -19,7 +19,7 @@ async function cannotSpawn(bed: Bed, prevent: (server: Server) => Promise<() => 
     await signal(server.kids[0] as number, 'SIGKILL')
     const failed = /^kid \d+ could not be spawned/
     await server.logged(failed)
-    const rests = await server.logged(/no further spawn for \d+ s$/)
+    const rests = await server.logged(/pausing spawns for \d+ s$/)
     for (let i = 0; i < 20; i++) assert.equal(await server.client().ended, 'ok')
     await pass(500)
     const more = server.log.filter(({ msg, time }) => failed.test(msg) && time > rests.time)

@@ -32,7 +32,7 @@ async function sleeps(bed: Bed, whole: boolean): Promise<void> {
   await traffic.servedAll(40)
   assert.deepEqual(server.events('kill'), [], 'no kid was killed')
   assert.deepEqual(server.kids.sort(), kids, 'the kids are the same')
-  assert.equal(server.lines(/^goes on after [12]\.\d s: this process was stopped/).length, 1)
+  assert.equal(server.lines(/^goes on after [12]\.\d s: this process was suspended/).length, 1)
   // The stall is what the row is about.
   bed.figures['false kills'] = server.events('kill').length
 }

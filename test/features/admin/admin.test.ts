@@ -128,7 +128,7 @@ withServer(
       ['/kids/1/signal?name=KILL', 'POST', 400, /name must be HUP/],
       ['/log-level?level=loud', 'POST', 400, /level must be/],
       ['/shed?listener=9', 'POST', 404, /no listener 9/],
-      ['/events?kind=nonsense', 'GET', 400, /there are no events nonsense/],
+      ['/events?kind=nonsense', 'GET', 400, /unknown event kind nonsense/],
     ] as const) {
       const { status: got, json } = await ask(control, path, { method })
       t.match([got, json.error], [code, error], path)

@@ -51,8 +51,8 @@ t.test('a machine that others use is named, and so is a server that uses all', a
 t.test('memory that runs out is named', async (t) => {
   const memoryOf = (used: number) => ({ ...machine, memory: { limit: 2e9, used } })
   t.strictSame(titles({ machine: memoryOf(1.8e9) }), [])
-  t.strictSame(titles({ machine: memoryOf(1.95e9) }), [['bad', 'Memory runs out']])
-  t.strictSame(titles({ machine: memoryOf(3e9) }), [['bad', 'Memory runs out']])
+  t.strictSame(titles({ machine: memoryOf(1.95e9) }), [['bad', 'Low on memory']])
+  t.strictSame(titles({ machine: memoryOf(3e9) }), [['bad', 'Low on memory']])
 })
 
 t.test('the path that fails most now is named', async (t) => {
@@ -60,11 +60,8 @@ t.test('the path that fails most now is named', async (t) => {
   t.strictSame(titles({ requests: requests(0.02, [record('GET /a', 1)]) }), [['warn', '']])
   const failed = [record('GET /once', 1), record('GET /old', 99, now - 20_000), record('GET /a', 5)]
   const [finding] = findingsOf({ now, machine, requests: requests(0.14, failed) })
-  t.equal(finding?.title, 'Requests fail: GET /a')
-  t.match(
-    finding?.text,
-    /^14 % of the responses .* GET \/a answered with 502, 5 times in 14 min\.$/,
-  )
+  t.equal(finding?.title, 'Requests are failing: GET /a')
+  t.match(finding?.text, /^14 % of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
   const [hidden] = findingsOf({ now, machine, requests: requests(0.14) })
-  t.match(hidden, { title: 'Requests fail', text: /preforkd ctl requests/ }, 'to strangers')
+  t.match(hidden, { title: 'Requests are failing', text: /preforkd ctl requests/ }, 'to strangers')
 })

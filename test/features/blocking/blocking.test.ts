@@ -83,15 +83,15 @@ t.test('our end, and what comes after it', async (t) => {
   connection.write('answer')
   connection.end()
   connection.end()
-  t.throws(() => connection.write('more'), /this side of the connection has ended/)
+  t.throws(() => connection.write('more'), /this side of the connection is already closed/)
   send(client, 'still read')
   t.equal(connection.read().toString(), 'still read')
   const buffer = Buffer.alloc(100)
   t.equal(buffer.toString('latin1', 0, read(client, buffer)), 'answer')
   t.equal(read(client, buffer), 0)
   t.notOk(connection.complete(), 'nothing is left to be read')
-  t.throws(() => connection.read(), /this connection is over/)
-  t.throws(() => connection.remoteAddress, /this connection is over/)
+  t.throws(() => connection.read(), /this connection is closed/)
+  t.throws(() => connection.remoteAddress, /this connection is closed/)
 })
 
 t.test('unread bytes are noticed, whether the handler or the kernel has them', async (t) => {

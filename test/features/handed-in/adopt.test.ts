@@ -143,15 +143,15 @@ t.test(
 t.test('where none was handed in, or none of that name, the sentence says so', async (t) => {
   t.equal(
     await refusal(t, 'systemd'),
-    'cannot listen on systemd: no socket was handed in; have systemd start preforkd itself (not through npm or a shell), or give an address',
+    'cannot listen on systemd: no socket was passed in; have systemd start preforkd directly (not through npm or a shell), or specify an address',
   )
   t.match(
     await refusal(t, 'systemd:web'),
-    /^cannot listen on systemd:web: no socket was handed in; /,
+    /^cannot listen on systemd:web: no socket was passed in; /,
   )
   t.equal(
     await refusal(t, 'systemd:web', handed([3, 'api'], [4])),
-    'cannot listen on systemd:web: no socket of that name was handed in, only "api", descriptor 4 without a name; correct the name or the socket unit',
+    'cannot listen on systemd:web: no socket with that name was passed in, only "api", descriptor 4 without a name; correct the name or the socket unit',
   )
   const many = Array.from({ length: 9 }, (_, i) => [i + 3, `n${i}`] as const)
   t.match(await refusal(t, 'systemd:web', handed(...many)), /only "n0", .*"n7", \.\.\.; /)
@@ -176,20 +176,20 @@ t.test(
     close(used)
 
     for (const [fd, what] of [
-      [used, 'is not open; whoever started preforkd must pass the socket on, open across exec'],
+      [used, 'is not open; the process that starts preforkd must keep the socket open across exec'],
       [
         1_048_575,
-        'is not open; whoever started preforkd must pass the socket on, open across exec',
+        'is not open; the process that starts preforkd must keep the socket open across exec',
       ],
-      [file, 'is a file and not a socket; hand in a socket that listens'],
-      [pipe.readFd, 'is a pipe and not a socket; hand in a socket that listens'],
-      [folder, 'is a directory and not a socket; hand in a socket that listens'],
-      [device, 'is a device and not a socket; hand in a socket that listens'],
-      [datagrams, 'is a datagram socket; hand in a stream socket (ListenStream= in a socket unit)'],
-      [bound, 'does not listen; whoever opened it must call listen before handing it in'],
+      [file, 'is a file and not a socket; pass a listening socket'],
+      [pipe.readFd, 'is a pipe and not a socket; pass a listening socket'],
+      [folder, 'is a directory and not a socket; pass a listening socket'],
+      [device, 'is a device and not a socket; pass a listening socket'],
+      [datagrams, 'is a datagram socket; pass a stream socket (ListenStream= in a socket unit)'],
+      [bound, 'is not listening; call listen on it before passing it to preforkd'],
       [
         connection,
-        'is a connection and not a listener; hand in the listener (Accept=no in a socket unit, wait for inetd)',
+        'is a connection, not a listening socket; pass the listener (Accept=no in a socket unit, wait for inetd)',
       ],
     ] as const) {
       t.equal(await refusal(t, `fd:${fd}`), `cannot listen on fd:${fd}: descriptor ${fd} ${what}`)
@@ -259,15 +259,9 @@ t.test('all or nothing: what was opened is closed, what was handed in stays open
   for (const [texts, sentence] of [
     [['0', `unix:${path}`, `fd:${fd}`, 'fd:1048575'], /descriptor 1048575 is not open/],
     [['0', `unix:${path}`, 'systemd', 'unix:/nowhere/s'], /its directory does not exist/],
-    [
-      ['0', 'systemd', `fd:${fd}`],
-      /on fd:\d+: descriptor \d+ is listened on already, as systemd asks$/,
-    ],
-    [
-      ['systemd', 'systemd:a'],
-      /on systemd:a: descriptor \d+ is listened on already, as systemd asks$/,
-    ],
-    [['0', 'systemd:b'], /no socket of that name was handed in, only "a"; /],
+    [['0', 'systemd', `fd:${fd}`], /on fd:\d+: descriptor \d+ is already in use by systemd$/],
+    [['systemd', 'systemd:a'], /on systemd:a: descriptor \d+ is already in use by systemd$/],
+    [['0', 'systemd:b'], /no socket with that name was passed in, only "a"; /],
   ] as const) {
     const addresses = texts.map((text) => parseListenAddress(text))
     const error: unknown = await openWithHanded(addresses, handed([fd, 'a'])).catch((e) => e)

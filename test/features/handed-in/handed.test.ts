@@ -68,7 +68,7 @@ t.test('a malformed value is refused in a sentence with the variable and the val
   }
   const counts = ['-1', 'abc', '1e9', '', ' 1', '1025', '0x1', '99999999999']
   must('LISTEN_FDS', 'be a number from 0 to 1024', counts)
-  must('LISTEN_PID', 'be the number of a process', ['abc', '', '-1', '47 11', '12345678901'])
+  must('LISTEN_PID', 'be a process ID', ['abc', '', '-1', '47 11', '12345678901'])
   must('LISTEN_FDNAMES', 'have as many names as LISTEN_FDS has sockets, 2', ['a', 'a:b:c', ''], '2')
   must('LISTEN_FDNAMES', 'have printable ASCII names of at most 255 characters', ['a\n'])
   const fds = ['x', '3,4', '3 -1', '1048576', '3\n']
@@ -76,10 +76,10 @@ t.test('a malformed value is refused in a sentence with the variable and the val
   const pairs = ['80', '80=', '=3', '80=x', '80=-1', '80=1048576', '80=3;x', '80=3\n']
   const form = 'have ADDRESS=DESCRIPTOR for each socket, separated by semicolons'
   must('SERVER_STARTER_PORT', form, pairs)
-  const once = 'each socket is handed in once'
-  t.equal(refused({ UPSTART_FDS: '3 3' }), `descriptor 3 is twice in UPSTART_FDS: ${once}`)
+  const once = 'pass each socket only once'
+  t.equal(refused({ UPSTART_FDS: '3 3' }), `descriptor 3 is listed twice in UPSTART_FDS: ${once}`)
   const both = refused({ ...ours, LISTEN_FDS: '1', UPSTART_FDS: '3' })
-  t.equal(both, `descriptor 3 is both in LISTEN_FDS and in UPSTART_FDS: ${once}`)
+  t.equal(both, `descriptor 3 is listed both in LISTEN_FDS and in UPSTART_FDS: ${once}`)
   for (const [name, text, sentence] of [
     ['LISTEN_FDNAMES', 'x'.repeat(256), /^LISTEN_FDNAMES must have printable ASCII names /],
     ['UPSTART_FDS', '3 '.repeat(1025), /^UPSTART_FDS must have at most 1024 sockets, not "3 3/],

@@ -19,7 +19,7 @@ const prepare = (module: Module, from = path) => prepareHttp(module, from, httpL
 const app = (_: IncomingMessage, res: ServerResponse) => res.end('app')
 
 const wanted =
-  'wanted is a (req, res) function, a server of node:http or node:http2, or an app of Express, Fastify, Koa or Hono'
+  'wanted is a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 t.test('what is no app is named', async (t) => {
   for (const [found, name] of [
@@ -30,31 +30,31 @@ t.test('what is no app is named', async (t) => {
     [[app], 'an array'],
     [{}, 'an object without keys'],
     [{ app, port: 1 }, 'an object with app, port'],
-    [new Map(), 'an object made by Map'],
-    [createNetServer(), 'an object made by Server'],
+    [new Map(), 'an instance of Map'],
+    [createNetServer(), 'an instance of Server'],
   ] as const) {
     await t.rejects(prepare({ default: found }), {
       name: 'KidError',
-      message: `the default export of handler ${path} is no app: it is ${name}, and ${wanted}`,
+      message: `the default export of handler ${path} is not an app: it is ${name}, and ${wanted}`,
     })
   }
   // In code it is the caller who can wait; a module cannot, if it is CommonJS.
   t.throws(() => http(Promise.resolve(app)), {
-    message: `the app given to http() is no app: it is a promise, which must be awaited first, and ${wanted}`,
+    message: `the app given to http() is not an app: it is a promise, which must be awaited first, and ${wanted}`,
   })
   await t.resolves(prepare({ default: Promise.resolve(app) }))
   t.throws(() => http(null), {
-    message: `the app given to http() is no app: it is null, and ${wanted}`,
+    message: `the app given to http() is not an app: it is null, and ${wanted}`,
   })
   await t.rejects(prepare({ default: app, upgrade: 'yes' }), {
     message: `handler ${path} exports upgrade, but it is not a function: string`,
   })
   const both = createServer(app).on('upgrade', () => {})
   await t.rejects(prepare({ default: both, upgrade: () => {} }), {
-    message: `handler ${path} exports upgrade, but its app has a listener for that too`,
+    message: `handler ${path} exports upgrade, but its app also has an upgrade listener`,
   })
   await t.rejects(prepare({ default: http(app), upgrade: () => {} }), {
-    message: `handler ${path} exports upgrade, which is only for an app, not for http()`,
+    message: `handler ${path} exports upgrade, which works only with a plain app, not with http()`,
   })
 })
 
@@ -73,7 +73,7 @@ t.test('a handler may have http() of another release', async (t) => {
   ] as const) {
     await t.rejects(madeBy(other), {
       name: 'KidError',
-      message: `handler ${path} imports preforkd/http of ${which} release, which this server cannot use: install the server's release there`,
+      message: `handler ${path} imports preforkd/http from ${which} release, which this server cannot use: install the same version as the server`,
     })
   }
 })
@@ -82,7 +82,7 @@ t.test(
   'an app that has called listen() is refused; another server may be told to unref()',
   async (t) => {
     const server = createServer(app).listen(0, '127.0.0.1')
-    const listens = { name: 'KidError', message: / has called listen\(\): leave that to preforkd / }
+    const listens = { name: 'KidError', message: / has called listen\(\): only export the app, / }
     t.teardown(() => server.close())
     await once(server, 'listening')
     t.throws(() => http(server), listens)
@@ -113,7 +113,7 @@ t.test('an app that does not get ready says so', async (t) => {
   const service = await prepare({ default: { server: createServer(), ready } })
   await t.rejects(service.ready(), {
     name: 'KidError',
-    message: `the default export of handler ${path} does not get ready: Error: no database`,
+    message: `the default export of handler ${path} failed to become ready: Error: no database`,
   })
 })
 
@@ -146,7 +146,7 @@ t.test('a server keeps its listeners, those that are added later, and its own wa
   await bodyOf(serving.port)
   t.strictSame(seen.slice(4), ['connection', 'first', 'second', 'third'])
   t.throws(() => kidOf({ socket: serving.client().socket }), {
-    message: /not come by a connection/,
+    message: /not arrive on a preforkd connection/,
   })
 })
 

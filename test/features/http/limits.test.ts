@@ -125,7 +125,7 @@ t.test('limits have defaults, those of the options, and bounds', async (t) => {
     for (const bad of [-1, Number.NaN, 2 ** 31, '5s' as unknown as number]) {
       t.throws(() => httpLimits({ [name]: bad }), {
         name: 'UsageError',
-        message: `${name} must be milliseconds from 1 to 2073600000, or 0 for off, not ${bad}`,
+        message: `${name} must be a number of milliseconds from 1 to 2073600000, or 0 for off, not ${bad}`,
       })
     }
   }

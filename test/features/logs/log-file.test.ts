@@ -60,12 +60,12 @@ test('a log that is not a plain file with one name is refused and left unchanged
   for (const [path, reason] of [
     [at('symlink'), 'it is a symbolic link'],
     [at('dangling'), 'it is a symbolic link'],
-    [at('hardlink'), 'it has 2 names (hard links)'],
+    [at('hardlink'), 'it has 2 hard links'],
     [at('fifo'), 'it is not a regular file'],
     [at('read'), 'it is not a regular file'],
     [at('directory'), 'it is a directory'],
     [at('gone/l.log'), 'its directory does not exist'],
-    [at('target/l.log'), 'what should be its directory is none'],
+    [at('target/l.log'), 'its parent is not a directory'],
     ['/dev/full', 'it is not a regular file'],
   ] as const) {
     const refused = new UsageError(`logFile ${path} cannot be used: ${reason}`)
@@ -81,7 +81,7 @@ test('a place where nothing may be written is refused', {
 }, async (t) => {
   const path = join(t.testdir({ closed: {} }), 'closed/l.log')
   chmodSync(join(path, '..'), 0o500)
-  const refused = new UsageError(`logFile ${path} cannot be used: permission is denied`)
+  const refused = new UsageError(`logFile ${path} cannot be used: permission denied`)
   t.throws(() => openLogFile(path), refused)
   t.throws(() => checkSafely(path, `logFile ${path}`), refused)
   chmodSync(join(path, '..'), 0o700)

@@ -35,8 +35,8 @@ t.test('sums begin with 0, and end when they expire', async (t) => {
   while (store.get('soon') !== undefined) await new Promise(setImmediate)
   t.equal(store.increment('soon'), 1)
   store.set('text', 'x')
-  t.throws(() => store.increment('text'), /only numbers can/)
-  t.throws(() => store.increment('n', Number.NaN), /only numbers can/)
+  t.throws(() => store.increment('text'), /its value is not a number/)
+  t.throws(() => store.increment('n', Number.NaN), /its value is not a number/)
 })
 
 t.test('a full store refuses, and loses nothing that it has', async (t) => {
@@ -58,9 +58,9 @@ t.test('a full store refuses, and loses nothing that it has', async (t) => {
 t.test('what is no key, no value and no question is refused', async (t) => {
   const store = new Store()
   t.throws(() => store.set('x'.repeat(1_025), 1), /at most 1024 characters/)
-  t.throws(() => store.set('a', undefined), /what JSON can express/)
-  t.throws(() => store.set('a', Buffer.of(1)), /what JSON can express/)
-  t.throws(() => store.set('a', 1, { expires: -1 }), /expires is/)
+  t.throws(() => store.set('a', undefined), /serializable as JSON/)
+  t.throws(() => store.set('a', Buffer.of(1)), /serializable as JSON/)
+  t.throws(() => store.set('a', 1, { expires: -1 }), /expires must be/)
   for (const question of [undefined, null, 7, {}, { do: 'drop' }, { do: 'set', key: 7, value: 1 }])
     t.throws(() => store.answer(question as never), TypeError)
   t.equal(store.answer({ do: 'increment', key: 'constructor' }), 1)

@@ -188,13 +188,13 @@ t.test('what is no header closes the connection before anybody else sees it', as
   const garbage = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
   t.equal(
     garbage.outcome,
-    `${closed}it begins with no PROXY header: neither PROXY nor the signature of version 2`,
+    `${closed}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
   )
   t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
   const late = `${closed}its PROXY header was not complete within 200 ms`
   t.equal((await ask([], 'stay')).outcome, late)
   t.equal((await ask([line.subarray(0, -1)], 'stay')).outcome, late)
-  const ended = `${closed}it ended before its PROXY header was complete`
+  const ended = `${closed}it closed before sending a complete PROXY header`
   t.equal((await ask([line.subarray(0, -1)])).outcome, ended)
   t.equal((await ask([line.subarray(0, -1)], 'reset')).outcome, ended)
 })
@@ -202,7 +202,7 @@ t.test('what is no header closes the connection before anybody else sees it', as
 t.test('who is not trusted is closed without a word being read', async (t) => {
   const untrusted = await serve(t, () => t.fail('believed'), { trusted: ['10.0.0.0/8', 'unix'] })
   const { outcome, socket } = await untrusted([line], 'stay')
-  t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not one of trustedProxies')
+  t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not in trustedProxies')
   t.equal(socket.destroyed, true)
 })
 
@@ -214,6 +214,6 @@ t.test('the peers of a Unix socket are trusted where unix or loopback is', async
   const not = await serve(t, () => t.fail('believed'), { path: other, trusted: ['127.0.0.1'] })
   t.equal(
     (await not([line], 'stay')).outcome,
-    'the connection of a client was closed: it is not one of trustedProxies',
+    'the connection of a client was closed: it is not in trustedProxies',
   )
 })

@@ -50,21 +50,37 @@ t.test('no name, value or status adds a line', async (t) => {
   for (const each of bad) {
     const value = `a${each}Set-Cookie: evil=1`
     const shown = JSON.stringify(value)
-    t.throws(() => formatCgiHeader(200, { A: value }), /^the response header A has a value/, shown)
-    t.throws(() => formatCgiHeader(200, { A: ['good', value] }), /has a value/, shown)
-    t.throws(() => formatCgiHeader(200, { [value]: '' }), /is not a token/, shown)
-    t.throws(() => formatCgiHeader(`200 ${value}`, {}), /^the status of a response is not/, shown)
+    t.throws(
+      () => formatCgiHeader(200, { A: value }),
+      /^invalid value for response header A$/,
+      shown,
+    )
+    t.throws(() => formatCgiHeader(200, { A: ['good', value] }), /^invalid value/, shown)
+    t.throws(() => formatCgiHeader(200, { [value]: '' }), /^invalid response header name/, shown)
+    t.throws(
+      () => formatCgiHeader(`200 ${value}`, {}),
+      /^the response status must look like/,
+      shown,
+    )
   }
   for (const name of ['', ' ', 'A:', 'A B', '(A)', '\u00e9']) {
-    t.throws(() => formatCgiHeader(200, { [name]: '' }), /is not a token/, JSON.stringify(name))
+    t.throws(
+      () => formatCgiHeader(200, { [name]: '' }),
+      /^invalid response header name/,
+      JSON.stringify(name),
+    )
   }
   for (const value of [{}, null, Symbol('x'), true, [[]]]) {
     t.throws(() => formatCgiHeader(200, { A: value as never }), TypeError, String(typeof value))
   }
   for (const status of [0, 99, 100, 600, 200.5, Number.NaN, '', 'OK', '2000', null]) {
-    t.throws(() => formatCgiHeader(status as number, {}), /^the status of a/, String(status))
+    t.throws(
+      () => formatCgiHeader(status as number, {}),
+      /^the response status must/,
+      String(status),
+    )
   }
-  t.throws(() => formatCgiHeader(200, { status: '404' }), /is given as status/)
+  t.throws(() => formatCgiHeader(200, { status: '404' }), /with status, not with a header/)
 })
 
 const stream = async function* () {
@@ -128,11 +144,11 @@ t.test('the function gets parameters and body, and may answer at once', async (t
 t.test('what cannot be sent gets 500 and is logged, before anything was sent', async (t) => {
   const missing = () => createReadStream(fileURLToPath(new URL('./missing', import.meta.url)))
   const cases: [CgiLike, RegExp][] = [
-    [() => ({ headers: { A: '\n' }, body: 'x' }), /^the response header A/],
-    [() => ({ headers: { A: '\n' }, body: missing() }), /^the response header A/],
+    [() => ({ headers: { A: '\n' }, body: 'x' }), /^invalid value for response header A/],
+    [() => ({ headers: { A: '\n' }, body: missing() }), /^invalid value for response header A/],
     [() => ({ body: missing() }), /ENOENT/],
-    [() => ({ body: 7 as never }), /^the body of a response is not/],
-    [() => ({ body: { a: 1 } as never }), /^the body of a response is not/],
+    [() => ({ body: 7 as never }), /^the response body must be/],
+    [() => ({ body: { a: 1 } as never }), /^the response body must be/],
     [() => undefined as never, /undefined/],
     [
       () => {

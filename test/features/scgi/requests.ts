@@ -95,9 +95,9 @@ export const badRequests: readonly BadRequest[] = [
     /too large/,
   ),
   badPairs('CONTENT_LENGTH of 20 digits', [['CONTENT_LENGTH', '9'.repeat(20)], version], undecimal),
-  badPairs('no SCGI', [length], /no header SCGI/),
-  badPairs('SCGI 2', [length, ['SCGI', '2']], /no header SCGI/),
-  badPairs('an empty SCGI', [length, ['SCGI', '']], /no header SCGI/),
+  badPairs('no SCGI', [length], /header SCGI is missing or not 1/),
+  badPairs('SCGI 2', [length, ['SCGI', '2']], /header SCGI is missing or not 1/),
+  badPairs('an empty SCGI', [length, ['SCGI', '']], /header SCGI is missing or not 1/),
   badPairs(
     'too many headers',
     [length, version, ...Array.from({ length: 255 }, (_, i) => [`H${i}`, ''] as const)],

@@ -32,7 +32,7 @@ t.test('a write that fails before its socket does is the client that has gone', 
     )
     t.match(out.errored, {
       code: 'ERR_SCGI_CLIENT_GONE',
-      message: 'the connection closed before the response was whole: write EPIPE',
+      message: 'the connection closed before the response was complete: write EPIPE',
     })
   }
 })

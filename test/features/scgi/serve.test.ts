@@ -101,7 +101,7 @@ t.test('a header that ends too early gets 400, a client without a word nothing',
   t.strictSame(await silent.answer, { text: '', error: undefined })
   t.strictSame(
     serving.log.map(({ reason }) => reason),
-    ['the header ends too early'],
+    ['the header is incomplete'],
   )
 })
 
@@ -111,7 +111,7 @@ t.test('a body that ends too early fails in the reader, and gets 400', async (t)
   const client = serving.client()
   client.socket.end(request('body').subarray(0, -1))
   t.strictSame(await client.answer, badAnswer)
-  t.match(failures, [{ code: 'ERR_SCGI_SHORT_BODY', message: 'the body ends after 3 of 4 bytes' }])
+  t.match(failures, [{ code: 'ERR_SCGI_SHORT_BODY', message: 'the body ended after 3 of 4 bytes' }])
   const gone = serving.client()
   gone.socket.write(request('body').subarray(0, -1))
   await once(gone.socket, 'connect')
@@ -290,7 +290,7 @@ t.test('a client that takes nothing is given up', async (t) => {
     await client.answer
     if (end) continue
     t.match(failures, [{ code: 'ERR_SCGI_SEND_TIMEOUT' }])
-    t.match(serving.log, [{ level: 20, reason: 'the client took nothing for 50 ms' }])
+    t.match(serving.log, [{ level: 20, reason: 'the client read nothing for 50 ms' }])
   }
 })
 
@@ -333,10 +333,10 @@ t.test(
   async (t) => {
     const long = 'x'.repeat(9_000)
     t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: long }), 1), [
-      { level: 20, reason: 'the header was not there within 100 ms' },
+      { level: 20, reason: 'the header did not arrive within 100 ms' },
     ])
     t.match(await trickle(t, { requestTimeout: 100 }, request(long), 40), [
-      { level: 20, reason: /^the client was waited for too long after \d+ of 9000/ },
+      { level: 20, reason: /^timed out after receiving \d+ of 9000/ },
     ])
   },
 )
@@ -376,7 +376,7 @@ t.test('the limits of a header are what the options say', async (t) => {
 })
 
 t.test('an option that cannot be is refused in a sentence that names it', async (t) => {
-  const time = 'must be milliseconds from 1 to 2073600000, or 0 for off'
+  const time = 'must be a number of milliseconds from 1 to 2073600000, or 0 for off'
   for (const [options, message] of [
     [{ maxHeaderBytes: 0 }, 'maxHeaderBytes must be a whole number from 1 to 16777216, not 0'],
     [{ maxHeaders: 1.5 }, 'maxHeaders must be a whole number from 2 to 1000000, not 1.5'],

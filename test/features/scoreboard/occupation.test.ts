@@ -9,8 +9,8 @@ test('a few requests are named, or the one that is to blame; the others are coun
     [0, -1, ''],
     [3, -1, '/0, /1, /2'],
     [5, -1, '/0, /1, /2 and 2 more'],
-    [1, 0, '/0, on whose connection an error arose'],
-    [5, 4, '/4, on whose connection an error arose, and 4 more'],
+    [1, 0, '/0, whose connection raised an error'],
+    [5, 4, '/4, whose connection raised an error, and 4 more'],
   ] as const) {
     const running = Array.from({ length: count }, (_, i) => ({
       since: i,

@@ -114,12 +114,12 @@ t.test('a malformed variable is refused with its value', async (t) => {
       (text) =>
         [
           { NOTIFY_SOCKET: '/x', WATCHDOG_USEC: text },
-          `WATCHDOG_USEC must be a number of microseconds from 1 on, not ${JSON.stringify(text)}`,
+          `WATCHDOG_USEC must be a positive number of microseconds, not ${JSON.stringify(text)}`,
         ] as const,
     ),
     [
       { NOTIFY_SOCKET: '/x', WATCHDOG_USEC: '1', WATCHDOG_PID: 'x' },
-      'WATCHDOG_PID must be the number of a process, not "x"',
+      'WATCHDOG_PID must be a process ID, not "x"',
     ],
   ] as const) {
     t.match(

@@ -27,7 +27,7 @@ test('it holds our pid until it is removed, in the place of what a dead server h
   for (const left of [undefined, '1\n', '']) {
     if (left !== undefined) writeFileSync(path, left)
     const file = await PidFile.take(path)
-    const held = `pidFile ${path} is held by a running server, whose pid is ${process.pid}`
+    const held = `pidFile ${path} is locked by a running server, whose pid is ${process.pid}`
     await t.rejects(PidFile.take(path), new UsageError(held))
     t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), 'a check may be made beside it')
     t.equal(readFileSync(file.path, 'utf8'), ours)
@@ -84,7 +84,7 @@ test('another process holds it until it dies, whatever it says, and sees our loc
     writeFileSync(path, ours)
     const args = locking(path, 'r+', locks)
     const end = await holder(args)
-    await t.rejects(PidFile.take(path), { message: / is held by a running server/ })
+    await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
     await end()
     const file = await PidFile.take(path)
     t.match(spawnSync('python3', args, { encoding: 'utf8' }).stderr, 'BlockingIOError')
@@ -117,10 +117,10 @@ test('a file that is not a pid file is never overwritten', async (t) => {
   execFileSync('mkfifo', [at('fifo')])
   for (const [name, reason] of [
     ['symlink', 'it is a symbolic link'],
-    ['hardlink', 'it has 2 names (hard links)'],
+    ['hardlink', 'it has 2 hard links'],
     ['directory', 'it is a directory'],
     ['fifo', 'it is not a regular file'],
-    ['server.js', 'it holds something that is no pid'],
+    ['server.js', 'it does not contain a pid'],
   ] as const) {
     await t.rejects(
       PidFile.take(at(name)),
@@ -162,7 +162,9 @@ test('it makes room for the next parent, and both are removed by their own', asy
   t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'])
   t.throws(
     () => next.handOver(),
-    new UsageError(`pidFile ${path}.old is held by a running server, whose pid is ${process.pid}`),
+    new UsageError(
+      `pidFile ${path}.old is locked by a running server, whose pid is ${process.pid}`,
+    ),
     'one upgrade at a time',
   )
   old.remove()
@@ -190,7 +192,7 @@ test('the name is taken back when the next parent has failed', async (t) => {
   writeFileSync(path, `${process.pid}\n`)
   old.takeBack()
   t.strictSame(readdirSync(cwd), ['p.pid'], 'what a dead one has left is no obstacle')
-  await t.rejects(PidFile.take(path), { message: / is held by a running server/ })
+  await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
   old.remove()
   t.notOk(existsSync(path))
 })
@@ -202,7 +204,7 @@ test('it cannot be handed over when it is no longer ours', async (t) => {
   mkdirSync(path)
   t.throws(
     () => file.handOver(),
-    new UsageError(`pidFile ${path} cannot be written: somebody has put another in its place`),
+    new UsageError(`pidFile ${path} cannot be written: it was replaced by another file`),
   )
   file.remove()
   t.ok(existsSync(path))

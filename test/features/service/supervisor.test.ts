@@ -22,10 +22,10 @@ test('a supervisor is found, also above what ends with the server', async (t) =>
   for (const [name, chain] of Object.entries(restarts)) {
     t.equal(
       awaited(chain),
-      `${name} would start a second server; reload with HUP, or start with --upgrade if it may do so`,
+      `${name} would start a second server; reload with HUP, or start with --upgrade to allow it anyway`,
     )
   }
-  t.match(awaited(['/sbin/docker-init -- preforkd']), /^docker-init would end with this process; /)
+  t.match(awaited(['/sbin/docker-init -- preforkd']), /^docker-init would exit with this process; /)
 })
 
 test('whoever starts a server by hand may upgrade it, whatever is above the shell', async (t) => {

@@ -266,7 +266,7 @@ t.test('what the end of a client means', async (t) => {
     await within(client.ended, `the end: ${halfOpen}`)
     t.equal(client.text, answer, halfOpen)
     if (handler === byEvents && answer === '') {
-      await until(() => /: an answer was lost: /.test(now.told[0] ?? ''), 'the loss to be told')
+      await until(() => /: a response was lost: /.test(now.told[0] ?? ''), 'the loss to be told')
     }
     await until(() => now.closed === 1, 'it to close')
   }

@@ -27,23 +27,23 @@ function whyNoReloadWith(options: Options, lines: string[]): string {
   deaths.beginReload()
   const output = outputOf(...lines)
   deaths.note({ kid: 7, pid: 70, end: { code: 127, signal: null }, output }, false)
-  return deaths.whyNoReload(7, 'generation 1 goes on', options).message
+  return deaths.whyNoReload(7, 'generation 1 keeps serving', options).message
 }
 
 test('the reason of a kid that cannot start is said in one sentence', async (t) => {
   t.equal(
     whyNoReload('noise', 'preforkd kid: handler /h.js does not exist'),
-    'reload failed: handler /h.js does not exist; generation 1 goes on',
+    'reload failed: handler /h.js does not exist; generation 1 keeps serving',
   )
   t.equal(
     whyNoReload(
       'node: error while loading shared libraries: libnode.so.115: cannot open shared object file: No such file or directory',
     ),
-    'reload failed: libnode.so.115 has gone, which this Node.js needs: restart the server; generation 1 goes on',
+    'reload failed: libnode.so.115, which this Node.js needs, has been removed: restart the server; generation 1 keeps serving',
   )
   t.equal(
     whyNoReload(),
-    'reload failed: kid 7 ended with exit code 127 before it was up, and said nothing; generation 1 goes on',
+    'reload failed: kid 7 ended with exit code 127 before it was up, and said nothing; generation 1 keeps serving',
   )
 })
 
@@ -56,7 +56,7 @@ test('a reload is not explained by a kid of the one before, which had another th
 })
 
 test('a kid that finds a lock is told of reloadStep, unless that is set', async (t) => {
-  const told = /if the app can run only once, set reloadStep to 0/
+  const told = /if the app must run as a single instance, set reloadStep to 0/
   const lines = [
     'preforkd kid: x',
     "cause: [Error: IO error: lock ./db/LOCK: try again] {code: 'A'}",
@@ -75,6 +75,6 @@ test('a module that listens itself is told that its own server has the address',
   deaths.note({ kid: 1, pid: 10, end: { code: 1, signal: null }, output: outputOf(error) }, false)
   const whyNoStart = (listen: number) =>
     deaths.whyNoStart(parseOptions({ handler: 'h.js', listen })).message
-  t.match(whyNoStart(8100), /, and preforkd itself has it: leave listen\(\) to preforkd/)
+  t.match(whyNoStart(8100), /, and preforkd itself is using it: only export the app/)
   t.equal(whyNoStart(8101), `no kid can start: ${error}`)
 })

@@ -98,12 +98,15 @@ test('a log, a pid file, a control socket and a socket that is given away are re
   const open = make(join(place, 'open'), 0o777)
   const who = { handler, user: uid, group: gid }
   const path = join(open, 'x')
-  const sentence = `cannot be used: user ${uid}, whom kids run as, may write to ${open}`
+  const sentence = `cannot be used: kids run as user ${uid}, who can write to ${open}`
   for (const [given, start] of [
     [{ logFile: path }, `logFile ${path} `],
     [{ pidFile: path }, `pidFile ${path} `],
     [{ control: path }, `control ${path} `],
-    [{ listen: `unix:${path}?user=nobody` }, `listen unix:${path}, whose file is given away, `],
+    [
+      { listen: `unix:${path}?user=nobody` },
+      `listen unix:${path}, which changes the owner of its file, `,
+    ],
   ] as const) {
     if (needsMore(given)) continue
     const message = start + sentence
@@ -127,7 +130,7 @@ test('a program or configuration that they could change causes a warning', {
   chownSync(file, uid, gid)
   t.equal(
     kidsPlacesWarning(options, [process.execPath, file]),
-    `kids could become root: their user ${uid} may write to ${file}, and the parent goes by ${file}`,
+    `kids could become root: their user ${uid} can write to ${file}, and the parent relies on ${file}`,
   )
   t.equal(kidsPlacesWarning(parseOptions({ handler }), [file]), undefined)
 })

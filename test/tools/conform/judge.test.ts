@@ -61,18 +61,18 @@ t.test('what the protocol allows', async (t) => {
 
 t.test('what it does not', async (t) => {
   for (const [lines, complaint] of [
-    [['accepted 1 0'], 'said accepted before idle'],
-    [['idle 1', 'idle 1'], 'said idle twice'],
-    [['idle 1', 'accepted 1 0'], 'answered order 1, but none is out'],
+    [['accepted 1 0'], 'sent accepted before idle'],
+    [['idle 1', 'idle 1'], 'sent idle twice'],
+    [['idle 1', 'accepted 1 0'], 'answered order 1, but no order is open'],
     [['idle 1', '> accept 2 0 1', 'accepted 1 0'], 'answered order 1 instead of 2'],
-    [['idle 1', '> accept 1 0 1', 'accepted 1 2'], 'said it accepted 2 of the 1 it was ordered'],
-    [['idle 1', 'done 1 1'], 'said done of order 1, of which it holds nothing'],
-    [['idle 1', 'client 1 x'], 'said client without having been asked'],
-    [['idle 1', 'reported 0'], 'said reported without having been asked'],
-    [['idle 1', 'park 1 1'], 'said parked of order 1, of which it holds nothing'],
-    [['idle 1', 'resume 1 1'], 'said 1 resumed of 0 that are parked'],
-    [['idle 1', 'waiting 1'], 'said that 1 requests wait, of 0 connections parked'],
-    [['idle 1', 'cut 0 1'], 'said 1 cut of 0 that are parked'],
+    [['idle 1', '> accept 1 0 1', 'accepted 1 2'], 'reported 2 accepted, but the order was for 1'],
+    [['idle 1', 'done 1 1'], 'reported done for order 1, but holds no connection from it'],
+    [['idle 1', 'client 1 x'], 'sent client without a report request'],
+    [['idle 1', 'reported 0'], 'sent reported without a report request'],
+    [['idle 1', 'park 1 1'], 'reported parked for order 1, but holds no connection from it'],
+    [['idle 1', 'resume 1 1'], 'reported 1 resumed, but has only 0 parked'],
+    [['idle 1', 'waiting 1'], 'reported 1 waiting requests, but has only 0 parked connections'],
+    [['idle 1', 'cut 0 1'], 'reported 1 cut, but has only 0 parked'],
   ] as const) {
     t.equal(play(...lines), complaint)
   }

@@ -22,12 +22,12 @@ const order = 'order with a connection waiting'
 const faults: Record<string, Fault> = {
   'always-answers-zero': {
     title: order,
-    remark: 'expected "accepted 1 1", but it said "accepted 1 0"',
+    remark: 'expected "accepted 1 1", but it sent "accepted 1 0"',
   },
   'claims-accepted-without-accepting': {
     title: order,
     remark:
-      'expected what it accepts to be gone from the queue, but it said "accepted 1 1", and 0 of 1 are gone',
+      'expected accepted connections to leave the queue, but it sent "accepted 1 1", and 0 of 1 are gone',
   },
   'serves-before-answering': {
     title: order,
@@ -36,56 +36,56 @@ const faults: Record<string, Fault> = {
   'wrong-number': {
     title: order,
     remark:
-      'expected "accepted 1 1", but it broke the protocol: it answered order 2 instead of 1; it said "accepted 2 1"',
+      'expected "accepted 1 1", but it violated the protocol: it answered order 2 instead of 1; it sent "accepted 2 1"',
   },
   'too-long-line': {
     title: order,
-    remark: 'expected "accepted 1 1", but it broke the protocol: a line is longer than 64 bytes',
+    remark: 'expected "accepted 1 1", but it violated the protocol: a line is longer than 64 bytes',
   },
   'exits-after-answer': {
     title: order,
-    remark: 'expected "done 1 1", but it said "accepted 1 1", and ended with exit code 7',
+    remark: 'expected "done 1 1", but it sent "accepted 1 1", and exited with code 7',
   },
   'resumes-too-many': {
     title: order,
     remark:
-      'expected the connection to be closed after its client had sent "conform\\n" and ended its half, but it broke the protocol: it said 2 resumed of 1 that are parked; it said "accepted 1 1", "park 1 1", "resume 1 2"',
+      'expected the connection to be closed after its client had sent "conform\\n" and closed its side, but it violated the protocol: it reported 2 resumed, but has only 1 parked; it sent "accepted 1 1", "park 1 1", "resume 1 2"',
   },
   'parks-what-it-has-not': {
     title: order,
     remark:
-      'expected "accepted 1 1", but it broke the protocol: it said 2 parked of order 1, of which it holds 1; it said "accepted 1 1", "park 1 2"',
+      'expected "accepted 1 1", but it violated the protocol: it reported 2 parked for order 1, but holds only 1; it sent "accepted 1 1", "park 1 2"',
   },
   'forgets-what-it-parked': {
-    title: 'unpark while it leaves',
-    remark: 'expected it to finish first, but it ended with exit code 0 with a connection in hand',
+    title: 'unpark while it is leaving',
+    remark: 'expected it to finish first, but it exited with code 0 with an open connection',
   },
   'never-answers': {
     title: 'order without a connection',
     limits: { accept: brief },
-    remark: 'expected "accepted 1 0" within 300ms, but it said nothing',
+    remark: 'expected "accepted 1 0" within 300ms, but it sent nothing',
   },
   'ignores-pings': {
     title: 'ping',
     limits: { accept: brief },
-    remark: 'expected "pong" within 300ms, but it said nothing',
+    remark: 'expected "pong" within 300ms, but it sent nothing',
   },
   'takes-the-next-at-once': {
     title: 'a standing order waits for a free slot',
     // Whether the kid hears of the first client's end or of the second order first is chance.
     remark:
-      /it broke the protocol: it said it accepted 1 with 1 of 1 slots taken; it said "accepted 1 1", .*"accepted 4 1"$/,
+      /it violated the protocol: it reported 1 accepted with 1 of 1 slots in use; it sent "accepted 1 1", .*"accepted 4 1"$/,
   },
   'ignores-leave': {
     title: 'leave',
     limits: { done: brief },
-    remark: 'expected the kid to end within 300ms, but it said nothing',
+    remark: 'expected the kid to exit within 300ms, but it sent nothing',
   },
   'never-says-idle': {
     title: 'the first line is idle SLOTS',
     limits: { ready: brief },
     remark:
-      'expected "idle SLOTS" within 300ms, but it said nothing; it is to be written to the descriptor in PREFORKD_STATUS_FD, with a newline and past any buffer, and a kid that is only slow needs a longer --ready-timeout',
+      'expected "idle SLOTS" within 300ms, but it sent nothing; write it to the descriptor in PREFORKD_STATUS_FD, with a newline and unbuffered, or raise --ready-timeout if the kid is just slow',
   },
 }
 
@@ -125,7 +125,7 @@ t.test('a kid that parks connections passes, and its parking is tried', async (t
   }
   for (const title of [
     'a request on a parked connection crosses an order',
-    'unpark while it leaves',
+    'unpark while it is leaving',
   ]) {
     t.ok(title in remarks)
     t.equal(remarks[title], undefined, title)

@@ -43,12 +43,12 @@ t.test('what cannot be is refused in a sentence that names the flag', async (t) 
   for (const [texts, sentence] of [
     [
       { strategies: 'accept,tea' },
-      `--strategies has no strategy "tea": the known ones are ${list}`,
+      `unknown strategy "tea" in --strategies: expected one of ${list}`,
     ],
-    [{ strategies: '' }, `--strategies has no strategy "": the known ones are ${list}`],
+    [{ strategies: '' }, `unknown strategy "" in --strategies: expected one of ${list}`],
     [
       { shapes: 'constructor' },
-      `--shapes has no shape "constructor": the known ones are ${shapeNames.join(', ')}`,
+      `unknown shape "constructor" in --shapes: expected one of ${shapeNames.join(', ')}`,
     ],
     [{ kids: '0' }, '--kids must be a whole number from 1 to 64, not "0"'],
     [{ kids: '8,65' }, '--kids must be a whole number from 1 to 64, not "65"'],
@@ -103,7 +103,11 @@ t.test('reusePort is where Node.js has it', async (t) => {
   for (const version of ['22.12.0', '23.1.0', '24.0.0', '22.20.1'])
     t.equal(whyNoClusterReusePort(version), undefined, version)
   for (const version of ['20.20.2', '22.11.0', '23.0.0'])
-    t.match(whyNoClusterReusePort(version), /^Node\.js \d+\.\d+\.\d+ has no listen/, version)
+    t.match(
+      whyNoClusterReusePort(version),
+      /^Node\.js \d+\.\d+\.\d+ does not support listen/,
+      version,
+    )
 })
 
 t.test('what makes figures doubtful is said', async (t) => {
@@ -114,7 +118,7 @@ t.test('what makes figures doubtful is said', async (t) => {
   t.strictSame(warningsOf(fine), [])
   t.match(warningsOf({ ...fine, overflows: 3 }), [/overflowed 3 times/])
   t.match(warningsOf({ ...fine, saturated: true }), [/client was the bottleneck/])
-  t.match(warningsOf({ ...fine, others: 0.5 }), [/Other programs had 50 % of all cores/])
+  t.match(warningsOf({ ...fine, others: 0.5 }), [/Other programs used 50 % of all cores/])
   t.match(warningsOf({ ...fine, answered: 399, failed: 1 }), [/^1 connections failed/])
   t.match(warningsOf({ ...fine, accepted: [200, 199] }), [/accepted 399 connections/])
   t.match(warningsOf({ ...fine, answered: 30, accepted: [15, 15] }), [/Fewer than 20/])
@@ -134,7 +138,7 @@ t.test('the tables have every strategy under every shape, and what was left out'
   }
   for (const { strategy } of cells) t.match(text, `\n  ${strategy} `)
   for (const line of lines) {
-    if (line.type === 'unavailable') t.match(text, `${line.strategy} is left out: ${line.reason}`)
+    if (line.type === 'unavailable') t.match(text, `${line.strategy} was skipped: ${line.reason}`)
   }
 })
 

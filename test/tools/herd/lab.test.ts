@@ -92,11 +92,11 @@ t.test('interrupted, it tells and keeps what it has', async (t) => {
   run.signal('SIGINT')
   t.equal(await run.end(t, limit), 0)
   t.strictSame(leftOf(run.pid), [], 'no kid is left')
-  t.match(run.stderr, /interrupted; this is what there is/)
+  t.match(run.stderr, /interrupted; the results are partial/)
   t.match(run.stdout, /\ntrickle, 2 kids: /)
   t.ok(existsSync(join(out, 'report.html')))
   allServed(t, measurements(out))
-  const sentence = `--out ${out} has a results.jsonl already: choose another directory`
+  const sentence = `--out ${out} already contains a results.jsonl: choose another directory`
   await refused(t, ['herd', '--out', out], 2, sentence)
 })
 

@@ -14,7 +14,7 @@ async function made(
   const directory = t.testdir({ [name]: text, ...more })
   try {
     const written = await migrate(join(directory, name), flags)
-    t.match(written, `// Made of ${name} by preforkd migrate.`)
+    t.match(written, `// Generated from ${name} by preforkd migrate.`)
     return written.slice(written.indexOf('\n') + 1).replaceAll(directory, 'HERE')
   } catch (error) {
     return (error as Error).message.replaceAll(directory, 'HERE')
@@ -71,14 +71,14 @@ export default {
   stopTimeout: '5s',
   logFile: './out.log',
   env: { NODE_ENV: 'test', PORT: '3000' },
-  // wait_ready: leave waitReady out if the program never calls process.send('ready')
-  // autorestart, max_restarts: a kid that ends is replaced, after pauses that grow
-  // listen_timeout: a kid may take as long as it needs to come up, and the old kids serve until then
-  // cron_restart: put this into your crontab: 0 3 * * * preforkd ctl --name shop reload
-  // time: the log is JSON, with the time in each line
-  // invented: no counterpart
-  // error_file: there is one log: see logFile
-  // env_production: for this one, add --env production to migrate
+  // wait_ready: remove waitReady if the app never calls process.send('ready')
+  // autorestart, max_restarts: a kid that exits is restarted, with exponential backoff
+  // listen_timeout: a kid may take as long as it needs to start, and the old kids serve until then
+  // cron_restart: add this to your crontab: 0 3 * * * preforkd ctl --name shop reload
+  // time: the log is JSON, with a timestamp in each line
+  // invented: no equivalent
+  // error_file: there is a single log: see logFile
+  // env_production: to use this one, add --env production to migrate
 }
 `,
   )
@@ -94,27 +94,30 @@ t.test('how each field is written', async (t) => {
     [{ instances: -availableParallelism() }, `kids: ${free},`],
     [{ instances: '4' }, 'kids: 4,'],
     [{}, "name: 's',\n  app: './s.js',\n  kids: 1,\n}"],
-    [{ instances: 'many' }, '// instances: left out, because kids must be a whole number'],
-    [{ max_memory_restart: 'much' }, '// max_memory_restart: left out, because maxRss must be'],
+    [{ instances: 'many' }, '// instances: omitted, because kids must be a whole number'],
+    [{ max_memory_restart: 'much' }, '// max_memory_restart: omitted, because maxRss must be'],
     [{ max_memory_restart: 2_000_000 }, 'maxRss: 2000000,'],
     [{ listen_timeout: 3_000 }, '// listen_timeout: a kid may take as long as it needs'],
     [{ uid: 'www', gid: 33 }, "user: 'www',\n  group: 33,"],
     [{ cwd: '/srv/shop' }, "app: '/srv/shop/s.js',\n  chdir: '/srv/shop',"],
     [{ cwd: 'a', node_args: '-r ./b.js' }, "nodeArgs: ['-r', './a/b.js'],"],
-    [{ 'a\nthrow 1': 1 }, '// a throw 1: no counterpart'],
+    [{ 'a\nthrow 1': 1 }, '// a throw 1: no equivalent'],
     [{ port: 80, env: { PORT: 1 } }, "env: { PORT: '80' }"],
     [{ instance_var: 'ID' }, "env: { NODE_APP_INSTANCE: '' }"],
     [{ instance_var: 'ID' }, "// instance_var: the program finds it as require('node:cluster')"],
     [{ instance_var: 'NODE_APP_INSTANCE' }, "app: './s.js',\n  kids: 1,\n}"],
     [{ env: { 'a-b': "it's" } }, "env: { 'a-b': \"it's\" }"],
     [{ name: 'Größe 1' }, "name: 'Gr-e-1'"],
-    [{ interpreter_args: ['--inspect'] }, '// node_args: left out, because nodeArgs must have'],
+    [{ interpreter_args: ['--inspect'] }, '// node_args: omitted, because nodeArgs must contain'],
     [{ interpreter: 'tsx' }, "nodeArgs: ['--import', 'tsx']"],
     [
       { interpreter: './node_modules/.bin/ts-node', interpreter_args: '-P .' },
-      "nodeArgs: ['--require', 'ts-node/register'],\n  kids: 1,\n  // node_args: give them to ts-node",
+      "nodeArgs: ['--require', 'ts-node/register'],\n  kids: 1,\n  // node_args: pass them to ts-node",
     ],
-    [{ log_file: './logs/a' }, '// logFile: make its directory first, as pm2 did'],
+    [
+      { log_file: './logs/a' },
+      '// logFile: create its directory first; pm2 did that automatically',
+    ],
     [{ source_map_support: true }, "nodeArgs: ['--enable-source-maps']"],
   ] as const) {
     t.match(await app(t, { script: 's.js', ...fields }), written)
@@ -148,14 +151,14 @@ t.test('the program behind what pm2 starts', async (t) => {
     [{ script: 'npm run nest' }, "app: './dist/main.js'"],
     [{ script: 'serve', env: { PM2_SERVE_PATH: '.' } }, 'pm2 itself serves these files'],
     [{ script: 'bin/www' }, "app: './bin/www'"],
-    [{ script: 'npm run loop' }, 'its scripts call each other, so run it by systemd'],
-    [{ script: 'npm run gone' }, 'npm run gone is no script of HERE/package.json'],
-    [{ script: 'npm run both' }, 'npm runs a line for the shell: node a.js & node b.js'],
-    [{ script: 'bin/tool' }, 'bin/tool is no program of Node.js'],
-    [{ script: 'bin/binary' }, 'bin/binary is no program of Node.js'],
-    [{ script: 'main.py' }, 'main.py is no program of Node.js'],
-    [{ script: 'a', interpreter: '/usr/bin/python3' }, '/usr/bin/python3 is no program of'],
-    [{ script: 'a.js', cron_restart: '@daily', autorestart: false }, 'into your crontab: @daily'],
+    [{ script: 'npm run loop' }, 'its scripts call each other, so run it with systemd'],
+    [{ script: 'npm run gone' }, 'npm run gone is not a script in HERE/package.json'],
+    [{ script: 'npm run both' }, 'npm runs a shell command: node a.js & node b.js'],
+    [{ script: 'bin/tool' }, 'bin/tool is not a Node.js script'],
+    [{ script: 'bin/binary' }, 'bin/binary is not a Node.js script'],
+    [{ script: 'main.py' }, 'main.py is not a Node.js script'],
+    [{ script: 'a', interpreter: '/usr/bin/python3' }, '/usr/bin/python3 is not a Node.js script'],
+    [{ script: 'a.js', cron_restart: '@daily', autorestart: false }, 'to your crontab: @daily'],
   ] as const) {
     t.match(await app(t, fields, { more }), written)
   }
@@ -168,8 +171,8 @@ t.test('several apps become a list, without those that are no servers', async (t
   }`
   t.equal(
     await made(t, text),
-    `// deploy has no counterpart: preforkd only runs servers.
-// b is left out: b.py is no program of Node.js, so run it by systemd
+    `// deploy has no equivalent: preforkd only runs servers.
+// b was skipped: b.py is not a Node.js script, so run it with systemd
 
 export default [
   {
@@ -188,7 +191,7 @@ export default [
   t.match(await made(t, text, { only: 'c' }), "export default {\n  name: 'c',")
   t.equal(
     await made(t, text, { only: 'b' }),
-    'b is no server for preforkd: b.py is no program of Node.js, so run it by systemd',
+    'b cannot run under preforkd: b.py is not a Node.js script, so run it with systemd',
   )
   t.equal(
     await made(t, text, { only: 'd' }),
@@ -211,7 +214,7 @@ t.test(
     t.match(written, "env: { A: 'b' }")
     t.match(
       written,
-      '// MIGRATE_SECRET, MIGRATE_GONE: not written, as it comes from the environment',
+      '// MIGRATE_SECRET, MIGRATE_GONE: omitted, because it comes from the environment',
     )
     t.notMatch(written, 'hidden')
   },
@@ -228,11 +231,14 @@ t.test('a file that is none of pm2 is refused in a sentence', async (t) => {
   })
   const refusal = (name: string) =>
     migrate(join(directory, name), {}).catch((error: Error) => error.message)
-  t.match(await refusal('a.yml'), /a\.yml is YAML, which preforkd does not read: make JSON of it/)
+  t.match(await refusal('a.yml'), /a\.yml is YAML, which preforkd cannot read: convert it to JSON/)
   t.match(await refusal('b.json'), "app: './b.js'")
-  t.match(await refusal('c.json'), /c\.json does not load: SyntaxError: /)
+  t.match(await refusal('c.json'), /c\.json failed to load: SyntaxError: /)
   t.match(await refusal('d.cjs'), /d\.cjs must export an object or a list of apps, as for pm2$/)
-  t.match(await refusal('e.mjs'), /e\.mjs must have apps, each an object with script, as for pm2$/)
+  t.match(
+    await refusal('e.mjs'),
+    /e\.mjs must define apps as for pm2, each an object with a script$/,
+  )
   t.match(await refusal('f.mjs'), "app: './f.js'")
   t.match(await refusal('gone.js'), /gone\.js does not exist$/)
 })

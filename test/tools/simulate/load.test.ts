@@ -64,10 +64,10 @@ t.test('what a request costs is read as operators write it', async (t) => {
   for (const [text, sentence] of [
     ['3ms', /"3ms" does not end with cpu, wait or block$/],
     ['', /does not end with/],
-    ['exp cpu', /exp in --service is no time with a unit, and no file of times: ENOENT/],
+    ['exp cpu', /exp in --service is neither a time with a unit nor a readable file: ENOENT/],
     ['lognormal 90ms 20ms cpu', /lognormal MEDIAN P99/],
     ['3ms 4ms cpu', /a time is 3ms, exp MEAN/],
-    [`${file} cpu`, /must have a number of milliseconds in each line, not "x" in line 2$/],
+    [`${file} cpu`, /must contain one number of milliseconds per line, not "x" on line 2$/],
   ] as const) {
     t.throws(() => workOf(text), { message: sentence }, text)
   }
@@ -110,9 +110,9 @@ t.test('a recorded load is played as it was', async (t) => {
     },
   ])
   t.throws(() => read('1 2 3\n'), /must begin with the line preforkd-load 1$/)
-  t.throws(() => read('preforkd-load 2\n'), /a later preforkd has written it$/)
+  t.throws(() => read('preforkd-load 2\n'), /it was written by a later release of preforkd$/)
   t.throws(() => read('preforkd-load 1\n'), /has no requests$/)
-  t.throws(() => read('preforkd-load 1\n1 2\n'), /^line 2 of .* must have three numbers/)
+  t.throws(() => read('preforkd-load 1\n1 2\n'), /^line 2 of .* must contain three numbers/)
   t.throws(() => recordedIn(join(file, 'none')), /cannot be read: ENOTDIR/)
 })
 
@@ -142,6 +142,6 @@ t.test('a target is a percentile of waiting or latency', async (t) => {
   t.notOk(isKept('p50 latency < 50ms'))
   t.notOk(isKept('p99 wait < 10ms', 1), 'not if some were never served')
   for (const text of ['p99 < 1ms', 'wait < 1ms', 'p99 wait < 1', 'p100 wait < 1ms']) {
-    t.throws(() => targetOf(text), /--target must be like/, text)
+    t.throws(() => targetOf(text), /--target must look like/, text)
   }
 })

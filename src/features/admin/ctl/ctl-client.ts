@@ -93,7 +93,7 @@ export class Control {
     try {
       return JSON.parse(answer)
     } catch {
-      throw new NoServerError(`${this.path} is no control socket of preforkd`)
+      throw new NoServerError(`${this.path} is not a preforkd control socket`)
     }
   }
 
@@ -114,17 +114,19 @@ export class Control {
     const refused = refusal(await text(response))
     // Answers of servers only ever get more, so no number is needed for this.
     if (refused.message !== `there is no ${path.split('?', 1)}`) throw refused
-    throw new RefusedError(`the server at ${this.path} is of another release, which cannot do this`)
+    throw new RefusedError(
+      `the server at ${this.path} runs a different preforkd version, which does not support this command`,
+    )
   }
 
   #whyNot(error: NodeJS.ErrnoException): Error {
     const { path } = this
     const seconds = this.#patience / 1_000
     if (error.name === 'AbortError') {
-      return new SlowServerError(`the server at ${path} does not answer within ${seconds} s`)
+      return new SlowServerError(`the server at ${path} did not respond within ${seconds} s`)
     }
     const why = failures[error.code ?? '']?.(path)
-    return why ?? new NoServerError(`the server at ${path} gave no answer: ${reasonOf(error)}`)
+    return why ?? new NoServerError(`the server at ${path} did not respond: ${reasonOf(error)}`)
   }
 }
 
@@ -132,12 +134,12 @@ const ofAnotherUser = (path: string) => new UsageError(`${path} belongs to anoth
 
 /** Why nobody can be asked at a path, by the name of the errno. */
 const failures: Readonly<Record<string, (path: string) => PreforkdError>> = {
-  ENOENT: (path) => new NoServerError(`no server has the control socket ${path}`),
-  ECONNREFUSED: (path) => new NoServerError(`the server that had ${path} does not run any more`),
+  ENOENT: (path) => new NoServerError(`no server is listening on the control socket ${path}`),
+  ECONNREFUSED: (path) => new NoServerError(`the server that created ${path} is no longer running`),
   EACCES: ofAnotherUser,
   EPERM: ofAnotherUser,
-  ENOTSOCK: (path) => new UsageError(`${path} is no socket`),
-  EAGAIN: (path) => new SlowServerError(`too many clients wait at ${path}`),
+  ENOTSOCK: (path) => new UsageError(`${path} is not a socket`),
+  EAGAIN: (path) => new SlowServerError(`too many clients are waiting at ${path}`),
 }
 
 function refusal(answer: string): RefusedError {
@@ -145,6 +147,6 @@ function refusal(answer: string): RefusedError {
     const { error } = JSON.parse(answer) as { error?: string }
     return new RefusedError(error ?? answer)
   } catch {
-    return new RefusedError(`the server refused it: ${answer.slice(0, 200)}`)
+    return new RefusedError(`the server rejected the request: ${answer.slice(0, 200)}`)
   }
 }

@@ -71,7 +71,7 @@ function does<Answer extends object>(
 function numberIn({ args }: Job): string {
   const [number = ''] = args
   if (/^\d{1,15}$/.test(number)) return number
-  throw new UsageError(`say which kid by its number, not ${JSON.stringify(number)}`)
+  throw new UsageError(`expected a kid number, not ${JSON.stringify(number)}`)
 }
 
 function secondsIn(usual: string, { seconds = usual }: Job): number {
@@ -112,12 +112,12 @@ const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
   stop: does((job) => `/stop${onlyWord(job, 'now') ? '?graceful=no' : ''}`, 'stopped', true),
   upgrade: does('/upgrade', 'the new parent is up', true),
   resize: does((job) => `/resize?by=${word(job)}`, 'resized'),
-  recycle: does('/kids/N/recycle', 'it leaves when its successor is up'),
+  recycle: does('/kids/N/recycle', 'it will exit once its replacement is up'),
   kill: does('/kids/N/kill', 'killed'),
   signal: does((job) => `/kids/${numberIn(job)}/signal?name=${word(job, 1)}`, 'sent'),
   shed: does((job) => `/shed?listener=${word(job) || '0'}`, 'shed'),
   park: does('/park', 'parked'),
-  resume: does('/resume', 'kids serve again', true),
+  resume: does('/resume', 'resumed', true),
   reopen: does('/reopen', 'reopened'),
   'log-level': does((job) => `/log-level?level=${word(job)}`, 'changed'),
 }
@@ -125,7 +125,7 @@ const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
 function onlyWord({ args }: Job, allowed: string): boolean {
   const [given] = args
   if (given === undefined || given === allowed) return given === allowed
-  throw new UsageError(`there is only ${allowed} to add, not ${JSON.stringify(given)}`)
+  throw new UsageError(`the only allowed argument is ${allowed}, not ${JSON.stringify(given)}`)
 }
 
 /** Runs a command. @throws UsageError, NoServerError, RefusedError */
@@ -179,6 +179,6 @@ export function checkCommand(name: string, args: readonly string[]): asserts nam
   const stray = args[takes.split(' ').filter(Boolean).length]
   if (stray === undefined) return
   throw new UsageError(
-    `unexpected argument ${JSON.stringify(stray)}: ctl ${name} takes ${takes || 'nothing'}`,
+    `unexpected argument ${JSON.stringify(stray)}: ctl ${name} takes ${takes || 'no arguments'}`,
   )
 }

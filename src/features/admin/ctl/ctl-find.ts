@@ -57,7 +57,7 @@ async function ask(pid: number, control: Control): Promise<Found | Silent | unde
   } catch (error) {
     if (error instanceof RefusedError) return { pid, why: error }
     if (error instanceof SlowServerError) {
-      const why = `the server with pid ${pid} runs, but does not answer: its machine is busy, or it hangs`
+      const why = `the server with pid ${pid} is running but not responding: it is blocked, or the machine is overloaded`
       return { pid, why: new SlowServerError(why) }
     }
     return undefined
@@ -66,7 +66,7 @@ async function ask(pid: number, control: Control): Promise<Found | Silent | unde
 
 function lostRelease(pid: number): RefusedError {
   return new RefusedError(
-    `the server with pid ${pid} is of release 0.1.0, whose files were removed, and would end if it was asked: restart it, or send it USR2`,
+    `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: restart it, or send it USR2`,
   )
 }
 
@@ -111,7 +111,7 @@ function protectIfForeign(found: Found): Found {
   if (own !== undefined && isOtherProject(own, projects)) {
     const server = name === '' ? `the server with pid ${pid}` : `the server ${name}`
     found.control.refusal = new NoServerError(
-      `no server of ${own.path} was found: ${server} belongs to ${projects.at(-1)?.path}; if you mean that one, add --pid ${pid}`,
+      `no server for ${own.path} was found: ${server} belongs to ${projects.at(-1)?.path}; to use that one, add --pid ${pid}`,
     )
   }
   return found
@@ -145,15 +145,17 @@ export async function chooseServer(which: Which, patience?: number): Promise<Con
   if (meant.length + silent.length > 1) {
     const names = [
       ...meant.map(({ report }) => `${report.pid} (${report.name || report.url})`),
-      ...silent.map((each) => `${each.pid} (does not answer)`),
+      ...silent.map((each) => `${each.pid} (not responding)`),
     ]
-    throw new UsageError(`several servers run; say which with --pid or --name: ${names.join(', ')}`)
+    throw new UsageError(
+      `several servers are running; choose one with --pid or --name: ${names.join(', ')}`,
+    )
   }
   if (mute !== undefined) throw mute.why
   const isNamed = pid !== undefined || name !== undefined
   if (one !== undefined) return (isNamed ? one : protectIfForeign(one)).control
   const whose = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
   throw new NoServerError(
-    `no server${whose.join(' and')} was found: give its socket with --control, if it has another than the usual one`,
+    `no server${whose.join(' and')} was found: if it uses a custom control socket, pass that with --control`,
   )
 }

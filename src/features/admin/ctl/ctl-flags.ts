@@ -1,10 +1,10 @@
 /** The flags of `preforkd ctl`, `preforkd top` and `preforkd list`, for commander. */
 
-import { Command } from 'commander'
+import { Command, type HelpContext } from 'commander'
 import { UsageError } from '../../../errors.js'
 import type { Subcommand } from '../../../subcommand.js'
 import { refuseTooFewDescriptors } from '../../../system/processes/limits.js'
-import { commandList, type Steering, usages } from './ctl-usage.js'
+import { type CommandName, commandList, type Steering, usages } from './ctl-usage.js'
 
 export const steering: Subcommand = {
   names: ['ctl', 'top', 'list'],
@@ -19,9 +19,40 @@ async function steer(steering: Steering): Promise<number> {
   return steering.tool === 'list' ? runList(steering) : runCtl(steering)
 }
 
+/** Flags that apply only to some commands of `ctl`. */
+const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
+  '--seconds': ['profile', 'record'],
+  '--force': ['reload'],
+  '--canary': ['reload'],
+}
+
+const exitCodeHelp = `Exit codes: 0 success, 1 the server could not complete the command, 2 usage error,
+3 no server was found or it did not respond.`
+
+/** Prints the help for one command if `--help` follows its name, and otherwise lists them all. */
+class CtlCommand extends Command {
+  override helpInformation(context?: HelpContext): string {
+    const [word = ''] = this.args
+    if (!Object.hasOwn(usages, word)) {
+      const prompt = 'Without a command, ctl opens an interactive prompt.'
+      return `${super.helpInformation(context)}\nCommands:\n${commandList()}\n${prompt}\n${exitCodeHelp}\n`
+    }
+    const name = word as CommandName
+    const [parameters, description] = usages[name]
+    const command = new Command(`preforkd ctl ${name}`)
+      .copyInheritedSettings(this)
+      .usage(`${parameters} [options]`.trimStart())
+      .description(description)
+    for (const option of this.options) {
+      if (commandsByFlag[option.long ?? '']?.includes(name) ?? true) command.addOption(option)
+    }
+    return `${command.helpInformation(context)}\n${exitCodeHelp}\n`
+  }
+}
+
 function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
   const create = (tool: Steering['tool'], description: string, usage: string) =>
-    new Command(tool)
+    (tool === 'ctl' ? new CtlCommand(tool) : new Command(tool))
       .description(description)
       .usage(usage)
       .helpOption('--help', 'Print this help.')
@@ -36,25 +67,27 @@ function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
       })
   const choosing = (command: Command) =>
     command
-      .option('--pid <PID>', 'The server with this parent (default: the only one of this user).')
-      .option('--name <NAME>', 'The server with this name.')
-      .option('--control <FILE>', 'The server with this control socket.')
-  const json = ['--json', 'Write what the server answers, for programs.'] as const
+      .option(
+        '--pid <PID>',
+        'Select the server by the pid of its parent (default: your only running server).',
+      )
+      .option('--name <NAME>', 'Select the server by name.')
+      .option('--control <FILE>', 'Select the server by its control socket.')
+  const json = ['--json', "Print the server's response as JSON."] as const
   return [
-    choosing(create('ctl', 'See and steer a running server.', '[COMMAND] [options]'))
+    choosing(create('ctl', 'Inspect and control a running server.', '[COMMAND] [options]'))
       .option(...json)
-      .option('--seconds <N>', 'For how long profile (default: 5) and record (default: 60) look.')
+      .option('--seconds <N>', 'Duration of profile (default: 5) and record (default: 60).')
       .option('--force', 'Reload without checking the new release on real traffic.')
-      .option('--canary <TIME>', 'Reload one kid, and the others if it does well for this long.')
-      .addHelpText(
-        'after',
-        `
-Commands:
-${commandList()}
-Without a command there is a prompt. The exit code is 0 when it is done, 1 when the server could not
-do it, 2 for wrong usage, and 3 when no server was found or it does not answer.`,
+      .option(
+        '--canary <TIME>',
+        'Run the new release on one kid for this long, then reload the rest if it is healthy.',
       ),
-    choosing(create('top', 'Watch a running server, and steer it by keys.', '[options]')),
-    create('list', 'List the running servers that this user may see.', '[options]').option(...json),
+    choosing(
+      create('top', 'Monitor a running server and control it from the keyboard.', '[options]'),
+    ),
+    create('list', 'List the running servers that you have access to.', '[options]').option(
+      ...json,
+    ),
   ]
 }

@@ -17,8 +17,12 @@ const files = { profile: 'x.cpuprofile', heap: 'x.heapsnapshot', record: 'x.load
 export function mustHaveFile(what: keyof typeof files): void {
   if (!process.stdout.isTTY) return
   const reader =
-    what === 'record' ? 'preforkd simulate --from x.load reads it' : 'open that file in Chrome'
-  throw new UsageError(`this is no text for people: add > ${files[what]}, and ${reader}`)
+    what === 'record'
+      ? 'pass that file to preforkd simulate --from'
+      : 'open that file in Chrome DevTools'
+  throw new UsageError(
+    `this output is not meant for a terminal: add > ${files[what]}, and ${reader}`,
+  )
 }
 
 /** Writes what a kid has computed within so many seconds. @throws UsageError, RefusedError */
@@ -57,7 +61,7 @@ export async function inspect(
     try {
       await act(client)
     } catch {
-      throw new RefusedError(`kid ${kid} has ended meanwhile, or its ${what} is too large`)
+      throw new RefusedError(`kid ${kid} has exited, or its ${what} is too large`)
     } finally {
       client.close()
     }

@@ -8,14 +8,14 @@ import { RefusedError } from './ctl-client.js'
 export function pageUrl(status: string): string {
   if (status === 'off') {
     throw new RefusedError(
-      'this server has no page: start it with an address for that, as in --status 9000',
+      'this server has no status page: start it with --status 9000, for example',
     )
   }
   type Place = { readonly host?: string; readonly port?: number }
   const { host = '0.0.0.0', port = 0 } = parseListenAddress(status, 'status') as Place
   if (port === 0) {
     throw new RefusedError(
-      `no browser finds ${status}: start the server with a port, as in --status 9000`,
+      `a browser cannot open ${status}: start the server with a TCP port, such as --status 9000`,
     )
   }
   if (host === '0.0.0.0' || host === '::') return `http://127.0.0.1:${port}/`

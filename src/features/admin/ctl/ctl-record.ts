@@ -81,7 +81,7 @@ export async function saveLoad(control: Control, seconds: number, write: Write):
   const failures = (await Promise.all(kids.values())).filter((error) => error !== undefined)
   if (costs.length === 0) {
     if (failures.length === kids.size && kids.size > 0) throw failures[0]
-    throw new RefusedError(`no HTTP request has ended within ${seconds} s`)
+    throw new RefusedError(`no HTTP request completed within ${seconds} s`)
   }
   costs.sort(([a], [b]) => a - b)
   const [[first]] = costs as [Cost]

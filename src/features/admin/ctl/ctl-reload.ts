@@ -18,7 +18,7 @@ export interface ReloadJob {
 }
 
 const hint =
-  'preforkd promote completes it, preforkd rollback ends it, Control-C leaves it running\n'
+  'preforkd promote completes it, preforkd rollback cancels it, Ctrl-C leaves it running\n'
 
 const pollIntervalMs = 500
 /** About this many lines show the progress, as far as the limits of their interval allow. */
@@ -37,7 +37,9 @@ export async function runReload(job: ReloadJob): Promise<void> {
   })
   // An older server would ignore the query, and deploy to every kid at once.
   if (canary !== undefined && before?.canary === undefined) {
-    throw new RefusedError(`the server at ${control.path} is of a release that has no canaries`)
+    throw new RefusedError(
+      `the server at ${control.path} runs a preforkd version without canary support`,
+    )
   }
   const query = new URLSearchParams()
   if (force) query.set('force', 'yes')

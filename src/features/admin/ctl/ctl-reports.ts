@@ -11,6 +11,7 @@ import {
   type Column,
   clock,
   counted,
+  countKidsByState,
   countWaiting,
   givingUp,
   overloadToldSince,
@@ -30,9 +31,9 @@ export interface EventReport {
 
 /** The server in a few lines, what matters most first. */
 export function serverText(report: ServerReport): string {
-  const { counters, now, kids, states, rates, reloads } = report
+  const { counters, now, kids, rates, reloads } = report
   const waiting = countWaiting(report)
-  const inStates = Object.entries(states)
+  const inStates = Object.entries(countKidsByState(report))
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
   const rate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
@@ -47,11 +48,11 @@ export function serverText(report: ServerReport): string {
   const isBesideCanary = report.canary?.old.generation === report.generation
   const since =
     report.reloading && !isBesideCanary
-      ? 'replaces older kids now'
-      : `since ${age(now - report.generationSince)}`
+      ? 'is replacing older kids'
+      : `for ${age(now - report.generationSince)}`
   const toldSince = overloadToldSince(report)
   const overload =
-    toldSince > 0 ? `yes, since ${age(now - toldSince)}` : `no; ${age(report.overloadedFor)} in all`
+    toldSince > 0 ? `yes, for ${age(now - toldSince)}` : `no; ${age(report.overloadedFor)} in total`
   const lines: [string, string][] = [
     [
       'server',
@@ -66,12 +67,15 @@ export function serverText(report: ServerReport): string {
     ['held', counted(counters.held, 'connection')],
     ['waiting', counted(waiting, 'connection')],
     ['overloaded', report.newestFirst ? `${overload}; ${givingUp}` : overload],
-    ['accepted', `${counters.accepted}; ${rate(1)} now, ${rate(10)} in 10 s, ${rate(60)} in 60 s`],
+    [
+      'accepted',
+      `${counters.accepted}; ${rate(1)} now, ${rate(10)} over 10 s, ${rate(60)} over 60 s`,
+    ],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
     ['abandoned', `${counted(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
     ...crashLines(report),
     ['killed', kills.join(', ') || 'no kid'],
-    ['parent', `${size(report.rss)} resident, ${percent(report.load)} of a processor`],
+    ['parent', `${size(report.rss)} resident, ${percent(report.load)} CPU`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
   ]
   const { machine, findings = [] } = report
@@ -89,7 +93,7 @@ function releaseLines(release: ServerReport['release'], hasCanary: boolean): [st
   if (hasCanary) return lines
   if (rejected) {
     const consequence = frozen
-      ? 'no kid is started or recycled until a reload succeeds'
+      ? 'no kids will be started or recycled until a reload succeeds'
       : (next ?? current)
     lines.push(['on disk', `the code on disk was rejected: ${consequence}`])
   } else if (next !== undefined) lines.push(['on disk', `${next}, which a reload will deploy`])
@@ -107,7 +111,7 @@ function crashLines({ crashes, now }: ServerReport): [string, string][] {
   if (last === undefined) return [['crashes', 'none']]
   const { message } = last
   const error = message ? `: ${message}` : ''
-  const when = `the last at ${clock(last.at, now)}`
+  const when = `latest at ${clock(last.at, now)}`
   return [['crashes', `${count}; ${when}, kid ${last.kid} ended ${last.how}${error}`]]
 }
 
@@ -136,7 +140,7 @@ function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
         `kid ${number}: utilization ${percent(utilization)}, delay ${time(delay)}`,
     )
   const more = loops.length - texts.length
-  if (more > 0) texts.push(`${more} more, none of them busier: see preforkd ctl kids`)
+  if (more > 0) texts.push(`${more} more, none busier than these: see preforkd ctl kids`)
   return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
 }
 
@@ -150,9 +154,9 @@ function canaryLines({ canary, release, now }: ServerReport): [string, string][]
 }
 
 function machineText({ used, missed, cores, loadAverage, memory }: MachineReport): string {
-  const processors = `the server uses ${used} of ${cores} processors and wants ${missed} more, load ${loadAverage}`
+  const processors = `using ${used} of ${cores} CPU cores, waiting for ${missed} more, load average ${loadAverage}`
   if (memory === undefined) return processors
-  return `${processors}; ${size(memory.limit - memory.used)} of ${size(memory.limit)} memory are free`
+  return `${processors}; ${size(memory.limit - memory.used)} of ${size(memory.limit)} memory free`
 }
 
 const right = true
@@ -183,19 +187,19 @@ export function kidColumns(now: number): Column<KidReport>[] {
 
 /** What a kid does. One that hangs does that, whatever the parent may still expect of it. */
 function stateText({ state, blockedSince }: KidReport, now: number): string {
-  return blockedSince === undefined ? state : `hangs since ${age(now - blockedSince)}`
+  return blockedSince === undefined ? state : `blocked for ${age(now - blockedSince)}`
 }
 
 /** One kid, and a line for each of its connections. */
 export function kidText(kid: KidInFull, now = Date.now()): string {
   const { blockedSince, ownMemory, connections, detachedConnections, messages } = kid
-  const blocked = blockedSince && `its event loop has not turned for ${age(now - blockedSince)}\n`
+  const blocked = blockedSince && `its event loop has been blocked for ${age(now - blockedSince)}\n`
   return [
     table(kidColumns(now), [kid]),
     blocked ?? '',
-    ownMemory === 0 ? '' : `${size(ownMemory)} of its memory are its own\n`,
+    ownMemory === 0 ? '' : `private memory: ${size(ownMemory)}\n`,
     ...connections.map(({ count, since, label, clients }) => {
-      const whose = clients.length === 0 ? '' : ` of ${clients.join(', ')}`
+      const whose = clients.length === 0 ? '' : ` from ${clients.join(', ')}`
       return `${counted(count, 'connection')} for ${age(now - since)}${whose}${label && `: ${label}`}\n`
     }),
     ...detachedConnections.map(({ id, status }) => `detached ${id}: ${status}\n`),
@@ -209,10 +213,10 @@ export type StackReport = Pick<Found, 'stack' | 'call'> & Partial<Pick<Inspectio
 /** A function a line, the innermost first. */
 export function stackText({ stack, call, whyClosed = '' }: StackReport): string {
   if (stack.length > 0) return stack.map((frame) => `${frame}\n`).join('')
-  if (call !== '') return `no JavaScript runs there: it was ${call}\n`
+  if (call !== '') return `not running JavaScript: it was ${call}\n`
   return whyClosed === ''
-    ? 'no JavaScript runs there\n'
-    : `its inspector does not open, so nobody knows where it is: ${whyClosed}\n`
+    ? 'not running JavaScript\n'
+    : `no stack available, because its inspector did not open: ${whyClosed}\n`
 }
 
 /** `who` is the other side of the parent. */
@@ -248,9 +252,8 @@ export function requestsText({ failed, slow }: RequestRecords, now = Date.now())
     { title: 'request', text: ({ text }) => text },
   ]
   const count = { title: 'count', right, text: ({ count }: RequestRecord) => `${count}` }
-  const failures =
-    failed.length === 0 ? 'no request has failed\n' : table([count, ...columns], failed)
-  return slow.length === 0 ? failures : `${failures}\nthe slowest\n${table(columns, slow)}`
+  const failures = failed.length === 0 ? 'no failed requests\n' : table([count, ...columns], failed)
+  return slow.length === 0 ? failures : `${failures}\nslowest requests\n${table(columns, slow)}`
 }
 
 export function optionsText(options: readonly OptionReport[]): string {

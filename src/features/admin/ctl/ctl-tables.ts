@@ -76,3 +76,14 @@ export function overloadToldSince(report: ServerReport): number {
   const told: number | undefined = report.overloadToldSince
   return told ?? report.overloadedSince
 }
+
+/** Counts kids by the state that people see: a kid whose event loop is stuck is `blocked`. */
+export function countKidsByState({ kids, states }: ServerReport) {
+  const counts = { ...states, blocked: 0 }
+  for (const { state, blockedSince } of kids) {
+    if (blockedSince === undefined) continue
+    counts[state]--
+    counts.blocked++
+  }
+  return counts
+}

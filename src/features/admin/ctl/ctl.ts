@@ -68,7 +68,7 @@ export async function runList({ json = false }: Steering): Promise<number> {
   for (const { why } of silent) process.stderr.write(`preforkd: ${reasonOf(why)}\n`)
   if (json) write(`${JSON.stringify(reports)}\n`)
   else if (reports.length > 0) write(serversText(reports))
-  else if (silent.length === 0) throw new NoServerError('no server of this user runs')
+  else if (silent.length === 0) throw new NoServerError('no servers are running for this user')
   return found.length === 0 ? ctlCodes.noServer : ctlCodes.done
 }
 

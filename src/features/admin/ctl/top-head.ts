@@ -7,6 +7,7 @@ import { canaryHeadline, comparisonLines } from './canary-text.js'
 import {
   age,
   counted,
+  countKidsByState,
   countWaiting,
   givingUp,
   overloadToldSince,
@@ -49,7 +50,7 @@ export function headOf(
   const waiting = countWaiting(report)
   const toldSince = overloadToldSince(report)
   const isOver = toldSince > 0
-  const why = report.newestFirst ? givingUp : 'connections wait and every slot is taken'
+  const why = report.newestFirst ? givingUp : 'all slots are in use and connections are waiting'
   const overload = `overloaded for ${age(now - toldSince)}: ${why}`
   const { findings = [] } = report
   const titles = findings.filter(({ title }) => title !== '')
@@ -61,7 +62,7 @@ export function headOf(
   const style = said !== phase ? 'lost' : phase === 'running' ? 'good' : 'late'
   const title: Part[] = [
     { text: `preforkd${report.name === '' ? '' : ` ${report.name}`}`, style: 'bold' },
-    ...(hasGone ? [{ text: 'HAS GONE', style: 'lost' as const }] : []),
+    ...(hasGone ? [{ text: 'DISCONNECTED', style: 'lost' as const }] : []),
     ...(isPaused ? [{ text: 'PAUSED', style: 'late' as const }] : []),
     { text: said, style },
     `up ${age(now - report.startedAt)}`,
@@ -110,11 +111,14 @@ function requestParts(report: ServerReport): Part[] {
   ]
 }
 
-function kidParts({ kids, maxKids, states }: ServerReport): Part[] {
+function kidParts(report: ServerReport): Part[] {
+  const { kids, maxKids } = report
+  const states = countKidsByState(report)
   const names = Object.keys(looks) as KidReport['state'][]
   const some = names.filter((state) => states[state] > 0)
   return [
     `${counted(kids.length, 'kid')} of ${maxKids}`,
+    ...(states.blocked > 0 ? [{ text: `${states.blocked} blocked`, style: looks.late.style }] : []),
     ...some.map((state) => ({ text: `${states[state]} ${state}`, style: looks[state].style })),
   ]
 }
@@ -148,7 +152,7 @@ function pictures(samples: readonly Sample[], columns: number): Part[][] {
   const picture = (name: string, values: readonly number[]): Part[] => [
     name.padEnd(11),
     { text: spark(values, width), style: 'busy' },
-    ` most ${Math.max(0, ...values)}`,
+    ` max ${Math.max(0, ...values)}`,
   ]
   return [picture('accepted/s', accepted), picture('waiting', queue)]
 }

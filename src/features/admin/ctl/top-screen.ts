@@ -152,6 +152,6 @@ function footOf({ question, message, isPaused, showsHelp, sort }: View): string 
   }
   if (message !== '') return message
   if (showsHelp) return 'Escape closes this help'
-  if (isPaused) return 'space goes on  q quit  h help'
+  if (isPaused) return 'space resume  q quit  h help'
   return `q quit  h help  s sort (${sort})  c recycle  k kill  r reload  + - kids`
 }

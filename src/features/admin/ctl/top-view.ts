@@ -62,14 +62,14 @@ export const firstView: View = {
 
 /** The keys and their meanings. */
 export const keys: readonly (readonly [key: string, meaning: string])[] = [
-  ['up, down', 'choose a kid'],
+  ['up, down', 'select a kid'],
   ['s', 'sort by the next column'],
-  ['c', 'recycle the kid: it finishes what it has'],
+  ['c', 'recycle the kid after it finishes its connections'],
   ['k', 'kill the kid'],
   ['r', 'reload'],
-  ['+  -', 'one kid more or less'],
-  ['y', 'yes, do that: c, k, r, + and - ask first'],
-  ['space', 'pause the picture'],
+  ['+  -', 'add or remove a kid'],
+  ['y', 'confirm: c, k, r, + and - ask first'],
+  ['space', 'pause the display'],
   ['h', 'this help; Escape closes it'],
   ['q', 'quit'],
 ]
@@ -98,14 +98,16 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
     const answered = { ...view, question: undefined, message: '' }
     if (key !== 'y') return { view: answered }
     if (mayBeAnswered) return { view: answered, action }
-    return { view: { ...answered, message: 'that was too quick for an answer; nothing was done' } }
+    return {
+      view: { ...answered, message: 'key pressed too soon after the question; nothing was done' },
+    }
   }
   const change = (changes: Partial<View>): Pressed => ({ view: { ...view, ...changes } })
   const ask = (text: string, action: Action) =>
     change({ question: { text, action, mayBeAnswered: false } })
   const kid = kids.find(({ number }) => number === view.chosen)?.number
   if (kid === undefined && (key === 'c' || key === 'k')) {
-    return change({ message: 'choose a kid first, with up and down' })
+    return change({ message: 'select a kid first with the up and down keys' })
   }
   switch (key) {
     case 'q':
@@ -126,10 +128,10 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
     case 'c':
       return ask(`replace kid ${kid}`, {
         path: `/kids/${kid}/recycle`,
-        said: `kid ${kid} leaves when its successor is up`,
+        said: `kid ${kid} will exit once its replacement is up`,
       })
     case 'k':
-      return ask(`kill kid ${kid} and lose its connections`, {
+      return ask(`kill kid ${kid} and drop its connections`, {
         path: `/kids/${kid}/kill`,
         said: `killed kid ${kid}`,
       })
@@ -137,7 +139,7 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
       return ask('replace all kids', { path: '/reload', said: 'reloaded', takesTime: true })
     case '+':
     case '-': {
-      const said = `one kid ${key === '+' ? 'more' : 'less'}`
+      const said = `${key === '+' ? 'add' : 'remove'} one kid`
       return ask(said, { path: `/resize?by=${key}1`, said })
     }
     default:

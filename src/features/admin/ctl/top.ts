@@ -23,7 +23,7 @@ const mostEvents = 50
 export async function runTop(which: Steering): Promise<number> {
   const { stdin, stdout } = process
   if (!stdin.isTTY || !stdout.isTTY) {
-    throw new UsageError('top needs a terminal; elsewhere use preforkd ctl status')
+    throw new UsageError('top requires a terminal; use preforkd ctl status instead')
   }
   const control = await chooseServer(which)
   /** A dumb terminal gets one picture after the other. */
@@ -108,7 +108,7 @@ export async function runTop(which: Steering): Promise<number> {
         if (question !== undefined) setTimeout(mayBeAnswered, thoughtTakes, question).unref()
         // A reload takes a while.
         if (pressed.action !== undefined) void act(pressed.action)
-        show({ ...pressed.view, ...(pressed.action && { message: 'asks the server' }) })
+        show({ ...pressed.view, ...(pressed.action && { message: 'waiting for the server' }) })
       })
       stdout.on('resize', () => show())
       show()

@@ -98,7 +98,10 @@ export class Feed {
     const kinds = listed(query, 'kind')
     const unknown = kinds?.find((kind) => !allKinds.includes(kind))
     if (unknown !== undefined) {
-      throw new Refusal(400, `there are no events ${unknown}, only ${allKinds.join(', ')}`)
+      throw new Refusal(
+        400,
+        `unknown event kind ${unknown}; expected one of ${allKinds.join(', ')}`,
+      )
     }
     const kids = listed(query, 'kid')?.map(Number)
     // Browsers repeat the id by themselves. Others may put it into the query. Without one, they want what comes from now on.

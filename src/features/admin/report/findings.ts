@@ -36,7 +36,7 @@ const noKidCanStart: Finding = {
   kind: 'bad',
   about: 'kids',
   title: 'No kid can start',
-  text: 'No kid is up, and new ones fail to start. Nobody is served.',
+  text: 'No kid is up, and new ones fail to start. No requests are being served.',
 }
 
 /** The worst first. */
@@ -51,17 +51,17 @@ export function findingsOf({ now, machine, requests, failing }: Facts): Finding[
 
 function coresOf({ cores, used, missed, loadAverage }: MachineReport): Finding | undefined {
   if (missed < missing.warn || missed < used) return undefined
-  const processors = cores === 1 ? 'the only processor' : `the ${cores} processors`
+  const processors = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
   const share = percent(missed / (used + missed))
   const isOwn = used >= most * cores
   const isBad = missed >= missing.bad && !isOwn
   const why = isOwn
-    ? `it uses up ${processors} by itself`
-    : `other programs have ${processors}. The load of the machine is ${loadAverage}`
+    ? `it is saturating ${processors} by itself`
+    : `other programs are using ${processors}. The load average is ${loadAverage}`
   return {
     ...{ kind: isBad ? 'bad' : 'warn', about: 'processors' },
     title: isBad ? 'The machine is too busy' : '',
-    text: `For ${share} of the time in which this server could run it had no processor: ${why}.`,
+    text: `The server was CPU-starved ${share} of the time: ${why}.`,
   }
 }
 
@@ -69,8 +69,8 @@ function memoryOf({ memory }: MachineReport): Finding | undefined {
   if (memory === undefined || memory.used < nearlyFull * memory.limit) return undefined
   const free = Math.max(0, memory.limit - memory.used)
   return {
-    ...{ kind: 'bad', about: 'memory', title: 'Memory runs out' },
-    text: `Only ${megabytes(free)} of ${megabytes(memory.limit)} memory are free. Without memory the kernel kills processes.`,
+    ...{ kind: 'bad', about: 'memory', title: 'Low on memory' },
+    text: `Only ${megabytes(free)} of ${megabytes(memory.limit)} memory is free. If it runs out, the kernel will kill processes.`,
   }
 }
 
@@ -85,16 +85,16 @@ function failuresOf(
   const where = first === undefined ? '' : `: ${first.path}`
   return {
     ...{ kind: isBad ? 'bad' : 'warn', about: 'requests' },
-    title: isBad ? `Requests fail${where}` : '',
-    text: `${percent(shareOf5xx)} of the responses are errors of the server (5xx). ${failureText(first, now)}.`,
+    title: isBad ? `Requests are failing${where}` : '',
+    text: `${percent(shareOf5xx)} of responses are server errors (5xx). ${failureText(first, now)}.`,
   }
 }
 
 function failureText(record: RequestRecord | undefined, now: number): string {
-  if (record === undefined) return 'On the server, preforkd ctl requests names their paths'
+  if (record === undefined) return 'Run preforkd ctl requests on the server to see their paths'
   const { path, status, count, since } = record
   const times = count === 1 ? 'once' : `${count} times`
-  return `${path} answered with ${status}, ${times} in ${span(now - since)}`
+  return `${path} returned ${status}, ${times} in ${span(now - since)}`
 }
 
 /** With two digits: 0.02 % is not nothing. */

@@ -71,23 +71,23 @@ export function metricsOf(
     )
   // biome-ignore format: one a line
   return pageOf([
-    ['gauge', 'start_time_seconds', 'When the server was started.', report.startedAt / 1_000],
-    ['gauge', 'generation', 'The generation of kids that serves.', report.generation],
-    ['gauge', 'running', 'Whether the server runs: 0 while it starts, is parked or stops.', Number(report.phase === 'running')],
+    ['gauge', 'start_time_seconds', 'Start time of the server, in seconds since the Unix epoch.', report.startedAt / 1_000],
+    ['gauge', 'generation', 'Generation of kids that is currently serving.', report.generation],
+    ['gauge', 'running', 'Whether the server is running: 0 while it is starting, parked or stopping.', Number(report.phase === 'running')],
     ['gauge', 'kids', 'Kids by state.', by('state', Object.entries(states))],
-    ['gauge', 'kids_limit', 'The most kids that the server may have.', report.maxKids],
+    ['gauge', 'kids_limit', 'Maximum number of kids.', report.maxKids],
     ['gauge', 'slots', 'Slots of all kids that are up.', sum(({ slots }) => slots)],
-    ['gauge', 'slots_used', 'Slots that are taken.', sum(({ held }) => held)],
-    ['gauge', 'connections', 'Connections that kids have now.', counters.held],
-    ['gauge', 'connections_parked', 'Those of them that are idle and hold no slot.', sum(({ parked }) => parked)],
+    ['gauge', 'slots_used', 'Slots in use.', sum(({ held }) => held)],
+    ['gauge', 'connections', 'Connections currently held by kids.', counters.held],
+    ['gauge', 'connections_parked', 'Idle keep-alive connections, which hold no slot.', sum(({ parked }) => parked)],
     ['counter', 'connections_accepted_total', 'Connections that kids have accepted.', counters.accepted],
     ['counter', 'connections_completed_total', 'Connections that were completed.', counters.done],
-    ['counter', 'connections_cut_total', 'Connections that were ended at a limit.', counters.cut],
-    ['counter', 'connections_skipped_total', 'Connections whose clients had gone before they were served.', counters.skipped],
-    ['counter', 'connections_lost_total', 'Connections that died with their kids.', counters.lost],
-    ['counter', 'connections_unanswered_total', 'Connections that dead kids may have accepted without a word.', counters.unanswered],
+    ['counter', 'connections_cut_total', 'Connections closed because they exceeded a limit.', counters.cut],
+    ['counter', 'connections_skipped_total', 'Connections skipped because the client had already disconnected.', counters.skipped],
+    ['counter', 'connections_lost_total', 'Connections lost because their kid died.', counters.lost],
+    ['counter', 'connections_unanswered_total', 'Connections that a dead kid may have accepted without reporting it.', counters.unanswered],
     ['counter', 'connections_shed_total', 'Connections that the parent closed because of overload.', counters.shed],
-    ['counter', 'connections_abandoned_total', 'Connections that waited when their listener was closed.', counters.abandoned],
+    ['counter', 'connections_abandoned_total', 'Connections still queued when their listener was closed.', counters.abandoned],
     ['counter', 'http_requests_abandoned_total', 'Requests whose clients hung up before their response began.', counters.gaveUp],
     ['counter', 'orders_total', 'Orders to accept.', counters.orders],
     ['counter', 'orders_standing_total', 'Orders that were given ahead of time.', counters.standing],
@@ -95,31 +95,31 @@ export function metricsOf(
     ['counter', 'orders_empty_total', 'Orders that found no connection.', counters.empty],
     ['counter', 'orders_failed_total', 'Orders whose accept failed for lack of a resource.', counters.failed],
     ['counter', 'spawns_total', 'Kids that were spawned.', counters.spawns],
-    ['counter', 'deaths_total', 'Kids that have ended.', counters.deaths],
+    ['counter', 'deaths_total', 'Kids that have exited.', counters.deaths],
     ['counter', 'crashes_total', 'Kids that have crashed or failed to start.', report.crashes?.count ?? 0],
     ['counter', 'kills_total', 'Kids that were killed, by reason.', by('reason', Object.entries({ ...noKills, ...counters.kills }))],
-    ['counter', 'meddled_total', 'How often a kid had changed a listener.', counters.meddled],
+    ['counter', 'meddled_total', 'Times a kid was found to have tampered with a listener.', counters.meddled],
     ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', by('why', Object.entries(report.clients))],
     ['counter', 'log_lines_dropped_total', 'Log lines that were lost.', counters.logDropped],
     ['counter', 'reloads_total', 'Reloads by result.', by('result', [['ok', report.reloadsDone], ['failed', report.reloadsFailed]])],
     ['gauge', 'canary', 'Whether a new release is being tried on real traffic.', Number(Boolean(report.canary))],
     ...(report.canary ? canaryMetrics(report.canary) : []),
     ...(messages === undefined ? [] : trafficMetrics(messages)),
-    ['gauge', 'listen_queue', 'Connections that wait at a listener.', byListener(({ waiting }) => waiting)],
-    ['gauge', 'listen_queue_limit', 'How many may wait there.', byListener(({ limit }) => limit)],
+    ['gauge', 'listen_queue', 'Connections queued at a listener.', byListener(({ waiting }) => waiting)],
+    ['gauge', 'listen_queue_limit', 'Maximum length of the listen queue.', byListener(({ limit }) => limit)],
     ['counter', 'listen_overflows_total', 'Attempts to connect that were dropped because the queue was full.', byListener(({ overflows }) => overflows)],
-    ['gauge', 'overloaded', 'Whether connections wait in vain now.', Number(report.overloadedSince > 0)],
+    ['gauge', 'overloaded', 'Whether the server is overloaded: connections are waiting and no slot is free.', Number(report.overloadedSince > 0)],
     ['gauge', 'newest_first', 'Whether clients are giving up, so that the newest request is served first.', Number(report.newestFirst)],
-    ['gauge', 'requests_waiting', 'Requests that wait inside kids.', sum(({ waiting }) => waiting)],
-    ['counter', 'overloaded_seconds_total', 'How long connections have waited in vain.', report.overloadedFor / 1_000],
-    ['gauge', 'resident_memory_bytes', 'Resident memory; pages that kids share count for each.', by('process', [['parent', report.rss], ['kids', sum(({ rss }) => rss)]])],
-    ['gauge', 'cpu_load', 'Processors in use, in the last second.', by('process', [['parent', report.load], ['kids', sum(({ load }) => load)]])],
+    ['gauge', 'requests_waiting', 'Requests queued inside kids.', sum(({ waiting }) => waiting)],
+    ['counter', 'overloaded_seconds_total', 'Total time spent overloaded.', report.overloadedFor / 1_000],
+    ['gauge', 'resident_memory_bytes', 'Resident memory; shared pages are counted once per process.', by('process', [['parent', report.rss], ['kids', sum(({ rss }) => rss)]])],
+    ['gauge', 'cpu_load', 'CPU cores used during the last second.', by('process', [['parent', report.load], ['kids', sum(({ load }) => load)]])],
     ...eventLoopMetrics(kids),
     ...(requests === undefined ? [] : requestMetrics(requests)),
-    ['histogram', 'order_answer_seconds', 'From an order to its answer.', timings?.answers],
+    ['histogram', 'order_answer_seconds', 'Time from an accept order to its answer.', timings?.answers],
     ['histogram', 'connection_duration_seconds', 'How long connections held a slot.', timings?.connections],
-    ['histogram', 'queue_wait_seconds', 'How long connections waited for a kid, at least.', timings?.waits],
-    ['histogram', 'kid_start_seconds', 'From the spawn of a kid until it was up.', timings?.starts],
+    ['histogram', 'queue_wait_seconds', 'Time that connections waited for a kid (lower bound).', timings?.waits],
+    ['histogram', 'kid_start_seconds', 'Time from spawning a kid until it was up.', timings?.starts],
   ])
 }
 
@@ -135,9 +135,9 @@ function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
     )
   // biome-ignore format: one a line
   return [
-    ['gauge', 'kid_event_loop_utilization', 'The share of the last 5 s in which the event loop of a kid was busy.', each(({ utilization }) => utilization)],
-    ['gauge', 'kid_event_loop_delay_seconds', 'The longest turn of the event loop of a kid in the last 5 s.', each(({ delay }) => Math.round(1_000 * delay) / 1e6)],
-    ['counter', 'kid_event_loop_busy_seconds_total', 'How long the event loop of a kid was busy.', each(({ busy }) => Math.round(busy) / 1_000)],
+    ['gauge', 'kid_event_loop_utilization', 'Event loop utilization of a kid over the last 5 s.', each(({ utilization }) => utilization)],
+    ['gauge', 'kid_event_loop_delay_seconds', 'Longest event loop iteration of a kid in the last 5 s.', each(({ delay }) => Math.round(1_000 * delay) / 1e6)],
+    ['counter', 'kid_event_loop_busy_seconds_total', 'Total time that the event loop of a kid was busy.', each(({ busy }) => Math.round(busy) / 1_000)],
   ]
 }
 
@@ -150,8 +150,8 @@ function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
   )
   // biome-ignore format: one a line
   return [
-    ['counter', 'http_requests_total', 'Requests that were answered, by status.', by('code', codes)],
-    ['histogram', 'http_request_duration_seconds', 'From the head of a request to the end of its response.', { counts, sum }],
+    ['counter', 'http_requests_total', 'Completed requests, by status class.', by('code', codes)],
+    ['histogram', 'http_request_duration_seconds', 'Time from receiving the request headers to the end of the response.', { counts, sum }],
   ]
 }
 
@@ -167,11 +167,11 @@ function canaryMetrics(canary: CanaryReport): Metric[] {
   return [
     ['gauge', 'canary_generation', 'The generation of each release.', each(({ generation }) => generation)],
     ['counter', 'canary_requests_total', 'Requests since the canary began.', each(({ requests }) => requests)],
-    ['counter', 'canary_errors_total', 'Those of them with a 5xx status other than 503.', each(({ errors }) => errors)],
-    ['gauge', 'canary_error_ratio', 'Errors as a part of the requests.', each(({ errorRate }) => errorRate)],
+    ['counter', 'canary_errors_total', 'Responses with a 5xx status other than 503 since the canary began.', each(({ errors }) => errors)],
+    ['gauge', 'canary_error_ratio', 'Errors as a fraction of requests.', each(({ errorRate }) => errorRate)],
     ['counter', 'canary_crashes_total', 'Kids that crashed or hung since the canary began.', each(({ crashes }) => crashes)],
     ['gauge', 'canary_response_p50_seconds', 'The median response time since the canary began.', each(({ p50 }) => seconds(p50))],
-    ['gauge', 'canary_response_p99_seconds', 'Its 99th percentile.', each(({ p99 }) => seconds(p99))],
+    ['gauge', 'canary_response_p99_seconds', 'The 99th percentile of response time since the canary began.', each(({ p99 }) => seconds(p99))],
     ['gauge', 'canary_kid_memory_bytes', 'The average resident memory of a kid.', each(({ rssPerKid }) => rssPerKid)],
   ]
 }
@@ -184,9 +184,9 @@ function trafficMetrics({ received, sent, waiting, dropped }: ChannelTraffic): M
     ])
   // biome-ignore format: one a line
   return [
-    ['counter', 'messages_total', 'Messages, questions and answers.', each(({ messages }) => messages)],
-    ['counter', 'message_bytes_total', 'Their bytes.', each(({ bytes }) => bytes)],
-    ['counter', 'messages_lost_total', 'Messages that were lost because too much waited.', dropped],
+    ['counter', 'messages_total', 'Messages, including requests and replies.', each(({ messages }) => messages)],
+    ['counter', 'message_bytes_total', 'Total size of messages.', each(({ bytes }) => bytes)],
+    ['counter', 'messages_lost_total', 'Messages dropped because the send buffer was full.', dropped],
     ['gauge', 'message_bytes_waiting', 'Bytes that kids have not read yet.', waiting],
   ]
 }

@@ -61,7 +61,7 @@ function claimAll(
       const first = claims.get(fd)
       if (first !== undefined) {
         const other = formatListenAddress(first.address)
-        throw cannotListen(address, `descriptor ${fd} is listened on already, as ${other} asks`)
+        throw cannotListen(address, `descriptor ${fd} is already in use by ${other}`)
       }
       claims.set(fd, { ...socket, address })
     }
@@ -87,8 +87,8 @@ function socketsFor(
   throw cannotListen(
     address,
     handed.length === 0
-      ? 'no socket was handed in; have systemd start preforkd itself (not through npm or a shell), or give an address'
-      : `no socket of that name was handed in, only ${listNames(handed)}; correct the name or the socket unit`,
+      ? 'no socket was passed in; have systemd start preforkd directly (not through npm or a shell), or specify an address'
+      : `no socket with that name was passed in, only ${listNames(handed)}; correct the name or the socket unit`,
   )
 }
 
@@ -124,7 +124,7 @@ function adoptOne(claim: Claim): Listener {
 
 function copy(claim: Claim): number {
   const fd = binding.duplicate(claim.fd, leastFd)
-  if (fd < 0) throw refusal(claim, `cannot be copied: ${errnoName(fd)}`)
+  if (fd < 0) throw refusal(claim, `cannot be duplicated: ${errnoName(fd)}`)
   return fd
 }
 
@@ -135,13 +135,13 @@ function check(claim: Claim): SocketAddress {
   if (type < 0) throw refusal(claim, notASocket(fd, errnoName(type)))
   if (type !== binding.SOCK_STREAM) {
     const kind = type === binding.SOCK_DGRAM ? 'a datagram socket' : `a socket of type ${type}`
-    throw refusal(claim, `is ${kind}; hand in a stream socket (ListenStream= in a socket unit)`)
+    throw refusal(claim, `is ${kind}; pass a stream socket (ListenStream= in a socket unit)`)
   }
   const real = whereabouts(fd)
   if (real === undefined) {
     const domain = binding.getOption(fd, 'SO_DOMAIN')
     const family = domain < 0 ? 'another address family' : `address family ${domain}`
-    throw refusal(claim, `is of ${family}; hand in an IPv4, IPv6 or Unix socket`)
+    throw refusal(claim, `is of ${family}; pass an IPv4, IPv6 or Unix socket`)
   }
   if (orThrow(binding.getOption(fd, 'SO_ACCEPTCONN'), 'getsockopt', `descriptor ${fd}`) !== 1) {
     throw refusal(claim, notListening(fd))
@@ -158,17 +158,17 @@ const kinds = [
 
 function notASocket(fd: number, code: string): string {
   if (code === 'EBADF') {
-    return 'is not open; whoever started preforkd must pass the socket on, open across exec'
+    return 'is not open; the process that starts preforkd must keep the socket open across exec'
   }
   const stat = fstatSync(fd)
   const what = kinds.find(([is]) => stat[is]())?.[1]
-  return `is ${what === undefined ? 'not' : `${what} and not`} a socket; hand in a socket that listens`
+  return `is ${what === undefined ? 'not' : `${what} and not`} a socket; pass a listening socket`
 }
 
 function notListening(fd: number): string {
   return typeof binding.getPeerName(fd) === 'object'
-    ? 'is a connection and not a listener; hand in the listener (Accept=no in a socket unit, wait for inetd)'
-    : 'does not listen; whoever opened it must call listen before handing it in'
+    ? 'is a connection, not a listening socket; pass the listener (Accept=no in a socket unit, wait for inetd)'
+    : 'is not listening; call listen on it before passing it to preforkd'
 }
 
 /** The socket's address; undefined if its family is not IPv4, IPv6 or Unix. */

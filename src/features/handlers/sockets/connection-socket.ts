@@ -115,7 +115,7 @@ export class ConnectionSocket extends Socket {
     super.end(...given)
     // Node.js drops these bytes without an error.
     if (isLate && typeof given[0] !== 'function' && given[0] != null) {
-      this.owner?.failed(new Error('an answer was lost: the connection had ended'))
+      this.owner?.failed(new Error('a response was lost: the connection was already closed'))
     }
     this.owner?.hear('ended')
     return this

@@ -40,7 +40,7 @@ const reasons = {
   returned: 'the client had ended its side, and the handler did not end its own',
   silent: 'the client has said nothing and has ended its side',
   pending:
-    'the connection has closed, and what the handler returned has not settled: its slot is free',
+    'the connection has closed, and what the handler returned has not settled: its slot was released',
 } as const
 
 /** Logs a sentence about a connection at level debug. Does nothing at other levels. */
@@ -279,7 +279,7 @@ export class SocketConnection implements Held, SocketOwner {
       this.#tell(this.#kid, 'the handler has stopped: its client has gone')
     else {
       const why = isForRequests(this.#handler)
-        ? 'the handler failed: it takes HTTP requests, which needs --protocol http'
+        ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
       this.#kid.log.error({ err: error }, why)
     }

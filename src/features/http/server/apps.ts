@@ -16,7 +16,7 @@ export interface App {
 }
 
 const expected =
-  'a (req, res) function, a server of node:http or node:http2, or an app of Express, Fastify, Koa or Hono'
+  'a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 /** The optional package that serves apps which answer a Request with a Response. */
 const fetchPackage = '@hono/node-server'
@@ -41,7 +41,7 @@ export function appOf(found: unknown, where: string, load: (name: string) => unk
     if (has(found, 'callback')) return served(found.callback() as RequestListener)
     if (has(found, 'fetch')) return served(listenerOf(found, where, load))
   }
-  throw new KidError(`${where} is no app: it is ${nameOf(found)}, and wanted is ${expected}`)
+  throw new KidError(`${where} is not an app: it is ${nameOf(found)}, but must be ${expected}`)
 }
 
 /** Throws KidError for an app that has called `listen` itself. */
@@ -52,7 +52,7 @@ export function refuseListening(app: App, where: string): void {
     : process.getActiveResourcesInfo().includes('TCPServerWrap')
   if (!listens) return
   throw new KidError(
-    `${where} has called listen(): leave that to preforkd and only export the app (a server for something else must be told to unref())`,
+    `${where} has called listen(): only export the app, and let preforkd listen (call unref() on any unrelated server)`,
   )
 }
 
@@ -76,7 +76,7 @@ function listenerOf(
     adapter = load(fetchPackage)
   } catch (cause) {
     throw new KidError(
-      `${where} has a fetch(), as Hono has, and needs the package ${fetchPackage}: npm install ${fetchPackage}`,
+      `${where} has a fetch() method, like a Hono app, which requires the package ${fetchPackage}: npm install ${fetchPackage}`,
       { cause },
     )
   }
@@ -100,7 +100,7 @@ function nameOf(found: unknown): string {
   if (has(found, 'then')) return 'a promise, which must be awaited first'
   if (Array.isArray(found)) return 'an array'
   const maker = found.constructor?.name
-  if (maker !== undefined && maker !== 'Object') return `an object made by ${maker}`
+  if (maker !== undefined && maker !== 'Object') return `an instance of ${maker}`
   const keys = Object.keys(found)
   return keys.length === 0 ? 'an object without keys' : `an object with ${keys.join(', ')}`
 }

@@ -61,7 +61,9 @@ export async function prepareHttp(
   }
   if (typeof found === 'function' && serviceOfHandler in found) {
     if (upgrade === undefined) return checked(found[serviceOfHandler] as HttpService, path)
-    throw new KidError(`handler ${path} exports upgrade, which is only for an app, not for http()`)
+    throw new KidError(
+      `handler ${path} exports upgrade, which works only with a plain app, not with http()`,
+    )
   }
   const where = `the default export of handler ${path}`
   const app = appOf(found, where, createRequire(path))
@@ -70,7 +72,7 @@ export async function prepareHttp(
   refuseListening(app, where)
   if (upgrade === undefined) return serveApp(app, where, limits)
   if (app.server.listenerCount('upgrade') > 0) {
-    throw new KidError(`handler ${path} exports upgrade, but its app has a listener for that too`)
+    throw new KidError(`handler ${path} exports upgrade, but its app also has an upgrade listener`)
   }
   return serveApp(app, where, limits, upgrade as Upgrade)
 }
@@ -81,7 +83,7 @@ function checked(service: HttpService, path: string): HttpService {
   // Before the first release it had no server.
   if (!isLater && service.server !== undefined) return service
   throw new KidError(
-    `handler ${path} imports preforkd/http of ${isLater ? 'a later' : 'an earlier'} release, which this server cannot use: install the server's release there`,
+    `handler ${path} imports preforkd/http from ${isLater ? 'a later' : 'an earlier'} release, which this server cannot use: install the same version as the server`,
   )
 }
 
@@ -93,7 +95,7 @@ function serveApp(app: App, where: string, limits: HttpLimits, upgrade?: Upgrade
     try {
       await app.ready?.()
     } catch (cause) {
-      throw new KidError(`${where} does not get ready: ${cause}`, { cause })
+      throw new KidError(`${where} failed to become ready: ${cause}`, { cause })
     }
     if (upgrade !== undefined) offerUpgrades(server, upgrade)
     connections = attach(server, limits, isTheirs)

@@ -26,8 +26,8 @@ export class Answers {
     this.#waiting++
     try {
       const answerer = this.answerers.get(type)
-      if (answerer === undefined) throw new Error(`nobody answers "${type}" here`)
-      if (this.#waiting > mostWaiting) throw new Error('too many questions at once')
+      if (answerer === undefined) throw new Error(`no handler is registered for "${type}"`)
+      if (this.#waiting > mostWaiting) throw new Error('too many concurrent requests')
       const answer = answerer(data, type)
       // Most answers are there at once, and then leave at once.
       const settled = isPromise(answer) ? await answer : answer

@@ -68,7 +68,7 @@ export class Channel {
   constructor(ends: ChannelEnds, options: ChannelOptions = {}) {
     const { maxMessage = 1_048_576, maxWaiting = 16_777_216 } = options
     if (maxMessage < leastMaxMessage) {
-      throw new RangeError(`maxMessage is at least ${leastMaxMessage}, not ${maxMessage}`)
+      throw new RangeError(`maxMessage must be at least ${leastMaxMessage}, not ${maxMessage}`)
     }
     const { in: input, out } = openEnds(ends)
     this.#in = input
@@ -139,7 +139,7 @@ export class Channel {
       const { dropped } = this.#outbox
       this.sendFrame(encodeFrame('question', type, id, data))
       if (this.#outbox.dropped > dropped) {
-        throw new ChannelError('FULL', 'the other side does not read, and too much waits for it')
+        throw new ChannelError('FULL', 'the other side is not reading, and the send buffer is full')
       }
     })
   }
@@ -232,7 +232,10 @@ export class Channel {
     const malformed = await this.#delivered
     if (malformed !== undefined) throw malformed
     if (reader.isWithin && !this.#isClosed) {
-      throw new ChannelError('CUT_OFF', 'the other side has ended within a message')
+      throw new ChannelError(
+        'CUT_OFF',
+        'the other side closed the channel in the middle of a message',
+      )
     }
   }
 

@@ -44,13 +44,13 @@ export function encodeFrame(kind: Kind, type: string, id: number, data: Data): B
   const isReply = kind === 'answer' || kind === 'refusal'
   if (!isReply && !printable.test(type)) {
     throw new TypeError(
-      `the type of a message is 1 to 255 printable ASCII characters, not ${JSON.stringify(type)}`,
+      `a message type must be 1 to 255 printable ASCII characters, not ${JSON.stringify(type)}`,
     )
   }
   const bytes = data instanceof Uint8Array ? data : undefined
   const form = bytes !== undefined ? forms.bytes : data === undefined ? forms.none : forms.json
   const text = form === forms.json ? (JSON.stringify(data) as string | undefined) : ''
-  if (text === undefined) throw new TypeError(`a ${typeof data} cannot be written as JSON`)
+  if (text === undefined) throw new TypeError(`a ${typeof data} cannot be serialized as JSON`)
   const textLength = Buffer.byteLength(text)
   const head = Buffer.allocUnsafe(headerLength + type.length + textLength)
   head.writeUInt32BE(type.length + (bytes?.length ?? textLength), 0)
@@ -127,7 +127,7 @@ export class FrameReader {
   #sizeAt(bytes: Buffer, at: number): number {
     const length = bytes.readUInt32BE(at)
     if (length > this.#maxMessage) {
-      throw broken(`a message of ${length} bytes, where ${this.#maxMessage} are allowed`)
+      throw broken(`a message of ${length} bytes, but the limit is ${this.#maxMessage}`)
     }
     const typeLength = bytes[at + 10] as number
     if (typeLength > length) throw broken('a type that is longer than its message')
@@ -140,7 +140,7 @@ export class FrameReader {
     }
     const hasId = bytes.readUInt32BE(at + 4) !== 0
     if (hasId !== (isReply || kind === 'question')) {
-      throw broken(`${withArticle(kind)} ${hasId ? 'with' : 'without'} a number`)
+      throw broken(`${withArticle(kind)} ${hasId ? 'with' : 'without'} an ID`)
     }
     return headerLength + length
   }
@@ -181,8 +181,8 @@ function dataIn(bytes: Buffer, from: number, to: number, form: number): Data {
       throw broken('data that is not JSON')
     }
   }
-  if (form !== forms.none) throw broken(`data of form ${form}`)
-  if (to > from) throw broken('data of no form')
+  if (form !== forms.none) throw broken(`data in unknown format ${form}`)
+  if (to > from) throw broken('data without a format')
   return undefined
 }
 
@@ -191,5 +191,5 @@ function withArticle(kind: Kind): string {
 }
 
 function broken(what: string): ChannelError {
-  return new ChannelError('MALFORMED', `the other side has sent ${what}`)
+  return new ChannelError('MALFORMED', `the other side sent ${what}`)
 }

@@ -34,7 +34,7 @@ export class Outbox {
     for (const part of frame) size += part.length
     const length = size - headerLength
     if (length > maxMessage) {
-      const why = `a message of ${length} bytes, where ${maxMessage} are allowed`
+      const why = `a message of ${length} bytes, but the limit is ${maxMessage}`
       throw new ChannelError('TOO_LONG', why)
     }
     const stream = this.#stream

@@ -32,10 +32,13 @@ export class ServerMessages implements Attached, MessagesOfServer {
   #past = sumOf([])
   readonly #answerers = new Map<string, KidAnswerer>()
   readonly #lost = new Tally((lost) => {
-    this.#server.log.warn({ lost }, `${lost} messages to kids were lost: the kids do not read`)
+    this.#server.log.warn(
+      { lost },
+      `${lost} messages to kids were lost: the kids are not reading them`,
+    )
   })
   readonly #unread = new Tally((lost) => {
-    const why = 'the kids sent more than the program takes, and did not wait for drained()'
+    const why = 'the kids sent faster than the parent could receive, and did not wait for drained()'
     this.#server.log.warn({ lost }, `${lost} messages from kids were lost: ${why}`)
   })
 
@@ -153,7 +156,7 @@ export class ServerMessages implements Attached, MessagesOfServer {
   /** What was lost on the way from the kid is known only from the kid. */
   #takeLosses(kid: number, lost: Data): void {
     if (!Number.isSafeInteger(lost) || Number(lost) < 1)
-      throw new TypeError('no number of messages')
+      throw new TypeError('invalid message count')
     this.#channels.get(kid)?.addDropped(Number(lost))
     this.#unread.add(Number(lost))
   }
@@ -165,7 +168,7 @@ export class ServerMessages implements Attached, MessagesOfServer {
 
   #refuseIfOff(): void {
     if (this.#server.options.messages === 'off')
-      throw new UsageError('there are no messages: set messages to on')
+      throw new UsageError('messages are disabled: start the server with messages on')
   }
 }
 

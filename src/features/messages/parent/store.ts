@@ -51,7 +51,7 @@ export class Store {
   /** Sets a value: what JSON can express. @throws Error if the store is full, TypeError if a key or a value is none */
   set(key: string, value: Data, { expires }: Expiry = {}): void {
     if (expires !== undefined && !(expires > 0)) {
-      throw new TypeError(`expires is a number of milliseconds, not ${expires}`)
+      throw new TypeError(`expires must be a number of milliseconds, not ${expires}`)
     }
     this.#write(key, value, expires === undefined ? Infinity : performance.now() + expires)
   }
@@ -71,7 +71,7 @@ export class Store {
     const entry = this.#live(key)
     const before: unknown = entry === undefined ? 0 : JSON.parse(entry.text)
     if (typeof before !== 'number' || !Number.isFinite(by)) {
-      throw new TypeError(`${JSON.stringify(key)} cannot be increased: only numbers can`)
+      throw new TypeError(`${JSON.stringify(key)} cannot be incremented: its value is not a number`)
     }
     const sum = before + by
     if (entry === undefined) this.set(key, sum, expiry)
@@ -107,7 +107,7 @@ export class Store {
       case 'compareAndSet':
         return this.compareAndSet(key, expected, value, { expires })
       default:
-        throw new TypeError('the store does not know that question')
+        throw new TypeError('unknown store operation')
     }
   }
 
@@ -129,10 +129,10 @@ export class Store {
 
   #write(key: string, value: Data, until: number): void {
     if (typeof key !== 'string' || key.length > longestKey) {
-      throw new TypeError(`a key is a text of at most ${longestKey} characters`)
+      throw new TypeError(`a key must be a string of at most ${longestKey} characters`)
     }
     const text = textOf(value)
-    if (text === undefined) throw new TypeError('a value is what JSON can express')
+    if (text === undefined) throw new TypeError('a value must be serializable as JSON')
     const size = sizeOf(key, text)
     if (!this.#hasRoom(key, size)) this.#removeExpired()
     if (!this.#hasRoom(key, size)) throw new Error('the store is full')

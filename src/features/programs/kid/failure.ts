@@ -19,13 +19,13 @@ export function complainOf(program: string): () => void {
     if (process.hasUncaughtExceptionCaptureCallback()) return
     const explained = whyNotLoaded(error)
     // A trace would add nothing.
-    if (explained !== undefined) complain(new KidError(`${program} does not load: ${explained}`))
-    const why = `${program} has failed: ${firstLine(error)}${placeOf(error)}`
+    if (explained !== undefined) complain(new KidError(`${program} failed to load: ${explained}`))
+    const why = `${program} failed: ${firstLine(error)}${placeOf(error)}`
     process.stderr.write(`${whyMark}${why}\n`)
   }
   // The kid keeps no event loop alive until its program has listened. So this comes if that has nothing left to do.
   const onEnd = () => {
-    const why = 'has ended without calling listen(), and exports neither an app nor a function'
+    const why = 'exited without calling listen(), and exports neither an app nor a function'
     complain(new KidError(`${program} ${why}`))
   }
   process.on('uncaughtExceptionMonitor', onError)

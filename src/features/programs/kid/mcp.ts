@@ -8,7 +8,7 @@ import { notesOf } from '../../http/notes.js'
 const header = 'mcp-session-id'
 
 const sentence =
-  'sessions of MCP live in one kid, and others do not know them: start one kid (--kids 1), or use a transport without sessions'
+  'sessions of MCP live in one kid, and others do not know them: run one kid (--kids 1), or use a stateless transport'
 
 /** Says so at the first message that belongs to a session, and never again. The kid with index 0 says it for all. */
 export function noticeMcp(server: Server, kid: Kid): void {

@@ -263,7 +263,7 @@ export class App {
         const waited = `${Math.round(portWaitMs / 1_000)} s`
         const missing = claims.missing.join(', ')
         this.#own.handle.log.warn(
-          `the new release does not listen on ${missing} after ${waited}: the reload goes on without`,
+          `the new release does not listen on ${missing} after ${waited}: the reload continues without it`,
         )
         claims.dropMissing()
       }

@@ -41,7 +41,7 @@ export class KeptAddresses {
         if (addresses.includes(open) || this.#warned.texts.has(open)) continue
         this.#warned.texts.add(open)
         warnings.push(
-          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${open}: another address on the same port needs a restart`,
+          `the program asks for ${addresses.join(' and ')}, but the server still listens on ${open}: changing the address on the same port requires a restart`,
         )
       }
     }

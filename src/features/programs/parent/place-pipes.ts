@@ -32,7 +32,7 @@ export function pipesForPlaces(
   const hear = (line: string) => {
     const question = parsePlaceQuestion(line)
     if (question === undefined) {
-      refuse('a question for a listener has no form that is known')
+      refuse('malformed listen request')
       return
     }
     void ask(question).then((answer) => {
@@ -43,7 +43,7 @@ export function pipesForPlaces(
   const bytes = (chunk: Buffer) => {
     const lines = (half + chunk.toString('latin1')).split('\n')
     half = lines.pop() as string
-    if (half.length > longestPlaceLine) refuse('a question for a listener is too long')
+    if (half.length > longestPlaceLine) refuse('listen request is too long')
     else for (const line of lines) hear(Buffer.from(line, 'latin1').toString())
   }
   const questions = new OutputPipe({ bytes, isFlood: () => false }, () => up)

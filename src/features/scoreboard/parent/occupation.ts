@@ -11,7 +11,7 @@ const mostNamed = 3
 export function occupationOf({ running, guilty }: Entry): Occupation {
   if (guilty !== undefined) {
     const others = running.length === 1 ? '' : `, and ${running.length - 1} more`
-    const label = `${escapeUnseen(guilty.text)}, on whose connection an error arose${others}`
+    const label = `${escapeUnseen(guilty.text)}, whose connection raised an error${others}`
     return { label, tasks: running }
   }
   const named = running.slice(0, mostNamed).map(({ text }) => escapeUnseen(text))

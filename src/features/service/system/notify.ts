@@ -60,7 +60,7 @@ export class Notify {
     // In a virtual machine, this is the systemd of the host.
     if (/^vsock(-\w+)?:/.test(socket)) {
       warn(
-        `nobody is told that the server is ready: NOTIFY_SOCKET is ${socket}, but preforkd can tell only Unix sockets`,
+        `nobody is told that the server is ready: NOTIFY_SOCKET is ${socket}, but preforkd supports only Unix sockets`,
       )
       return undefined
     }
@@ -68,12 +68,12 @@ export class Notify {
       refuse('NOTIFY_SOCKET', 'an absolute path or @NAME, of at most 107 bytes', socket)
     }
     if (watched !== undefined && !/^\d{1,10}$/.test(watched)) {
-      refuse('WATCHDOG_PID', 'the number of a process', watched)
+      refuse('WATCHDOG_PID', 'a process ID', watched)
     }
     const forUs = watched === undefined || Number(watched) === pid
     if (usec === undefined || !forUs) return new Notify(socket)
     if (!/^(?=.*[1-9])\d{1,16}$/.test(usec)) {
-      refuse('WATCHDOG_USEC', 'a number of microseconds from 1 on', usec)
+      refuse('WATCHDOG_USEC', 'a positive number of microseconds', usec)
     }
     return new Notify(socket, usec)
   }

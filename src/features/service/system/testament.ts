@@ -80,7 +80,7 @@ export function readTestament(text: string): Inheritance {
     const answerFd = first + (inodes === undefined ? left.length : inodes.length - 1)
     if (inodes === undefined ? isOldList(left) : isOurs(inodes)) {
       if (its > version) {
-        const refusal = `the running server is of a later release, whose listeners this one cannot take over (version ${its}, not ${version}): stop it, then start this release`
+        const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${its}, not ${version}): stop it, then start this release`
         return { left: [], answerFd, refusal }
       }
       if (answerFd === first + left.length) {

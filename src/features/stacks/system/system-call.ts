@@ -32,7 +32,7 @@ export function callOf(pid: number): string | undefined {
   // Whoever waits for a program does so by other calls, and in several steps.
   const child = readOrEmpty(`/proc/${pid}/task/${pid}/children`).trim().split(' ').at(-1)
   const name = child && readOrEmpty(`/proc/${child}/comm`).trim()
-  return name ? `perhaps waiting for ${name} (pid ${child})` : undefined
+  return name ? `possibly waiting for ${name} (pid ${child})` : undefined
 }
 
 function fileOf(pid: number, fd: number): string | undefined {

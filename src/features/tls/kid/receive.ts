@@ -42,7 +42,7 @@ export function behindTls(
     })
     server.on('tlsClientError', function (this: unknown, error: Error, secure: TLSSocket) {
       const refused = secure.authorizationError
-      const why = refused ? new Error(`its certificate is refused: ${refused}`) : error
+      const why = refused ? new Error(`its certificate was rejected: ${refused}`) : error
       ;(this as Handshake).settle(why)
       secure.destroy()
     })
@@ -74,7 +74,7 @@ export function behindTls(
     const outcome = await new Promise<Outcome>((settle) => {
       // Not that of Node.js, which begins again with each byte.
       limit = setTimeout(() => {
-        settle(new Error('it was not ready within handshakeTimeout'))
+        settle(new Error('the handshake did not finish within handshakeTimeout'))
         slot?.cut()
         socket.destroy()
       }, timeout)
@@ -96,8 +96,8 @@ export function behindTls(
   }
 }
 
-const hasGone = 'it has gone'
+const hasGone = 'it disconnected'
 const reasons: Readonly<Record<string, string>> = {
   ECONNRESET: hasGone,
-  ERR_SSL_HTTP_REQUEST: 'it speaks plain HTTP',
+  ERR_SSL_HTTP_REQUEST: 'it sent plain HTTP',
 }

@@ -66,7 +66,7 @@ export function makeTlsServers(
     }
     return { all, serverFor }
   } catch (cause) {
-    throw new KidError(`Node.js does not take the certificates: ${reasonOf(cause)}`, {
+    throw new KidError(`Node.js rejected the certificates: ${reasonOf(cause)}`, {
       cause,
     })
   }

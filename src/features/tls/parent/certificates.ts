@@ -43,7 +43,7 @@ function readPair(certFile: string, keyFile: string, warnings: string[]): Certif
   const certificate = parse('tlsCert', certFile, cert)
   const key = keyFile === certFile ? cert : readFile('tlsKey', keyFile)
   if (!certificate.checkPrivateKey(parseKey(keyFile, key, keyFile === certFile))) {
-    throw new UsageError(`tlsKey ${keyFile} is not the key of the certificate in ${certFile}`)
+    throw new UsageError(`tlsKey ${keyFile} does not match the certificate in ${certFile}`)
   }
   const now = Date.now()
   const { validFrom, validTo } = certificate
@@ -69,7 +69,7 @@ function parse(option: string, file: string, text: string): X509Certificate {
   try {
     return new X509Certificate(text)
   } catch (cause) {
-    throw new UsageError(`${option} ${file} has no certificate in PEM`, { cause })
+    throw new UsageError(`${option} ${file} contains no PEM certificate`, { cause })
   }
 }
 
@@ -79,14 +79,14 @@ function parseKey(file: string, key: string, isOfCert: boolean): KeyObject {
   } catch (cause) {
     // Each version of Node.js has another error for this.
     if (/^(-----BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED)/m.test(key)) {
-      throw new UsageError(`tlsKey ${file} needs a passphrase: give a key that needs none`, {
+      throw new UsageError(`tlsKey ${file} needs a passphrase: use an unencrypted key`, {
         cause,
       })
     }
     throw new UsageError(
       isOfCert
-        ? `tlsCert ${file} has no private key in PEM: name its file as tlsKey`
-        : `tlsKey ${file} has no private key in PEM`,
+        ? `tlsCert ${file} contains no PEM private key: set tlsKey to the key file`
+        : `tlsKey ${file} contains no PEM private key`,
       { cause },
     )
   }

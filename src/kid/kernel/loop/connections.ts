@@ -101,7 +101,7 @@ export class Connections implements Owner {
     const held = connection?.held
     if (connection === undefined || connection.works === 0 || !held || socket.destroyed) {
       throw new Error(
-        'detach: this socket is no connection of this kid, or has ended or lost its slot',
+        'detach: this socket does not belong to this kid, is closed, or has lost its slot',
       )
     }
     const onEnd = this.#detached.add(held, detached)

@@ -19,7 +19,9 @@ export type Inheritance = Readonly<ReturnType<typeof takeInheritance>>
 export function takeInheritance(env: NodeJS.ProcessEnv) {
   const version = take(env, names.protocol)
   if (version !== PROTOCOL_VERSION) {
-    throw new InternalError(`a kid of protocol ${PROTOCOL_VERSION} under a parent of ${version}`)
+    throw new InternalError(
+      `this kid uses protocol version ${PROTOCOL_VERSION}, but its parent uses ${version}`,
+    )
   }
   const count = Number(take(env, names.listenFds))
   const listenerNames = take(env, names.listenFdNames).split(':')
@@ -68,7 +70,7 @@ function hasNoLimit({ serves, given, overload }: KidSettings): boolean {
 function take(env: NodeJS.ProcessEnv, name: string, otherwise?: string): string {
   const value = env[name] ?? otherwise
   if (value === undefined) {
-    throw new InternalError(`${name} is not set: a kid is started by preforkd, not by hand`)
+    throw new InternalError(`${name} is not set: kids must be started by preforkd, not by hand`)
   }
   delete env[name]
   return value

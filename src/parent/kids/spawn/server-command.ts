@@ -36,7 +36,7 @@ export function nameDescriptors(command: Command, listeners: readonly Listener[]
       if (at >= 0) return String(firstListener + at)
       const known = listeners.map((listener) => listener.name).join(', ')
       throw new UsageError(
-        `server names ${written}, but listeners are called ${known}: put NAME= before an address of listen`,
+        `server refers to ${written}, but the listeners are named ${known}: put NAME= before an address in listen`,
       )
     })
   return typeof command === 'string' ? replace(command) : command.map(replace)

@@ -106,7 +106,7 @@ export class SpawnedProcess {
     }
     this.#isOurs = true
     if (condition === 'dead') this.#onDeath()
-    else this.#on.broke('made its parent trace it, and stopped')
+    else this.#on.broke('stopped after making the parent its tracer (ptrace)')
   }
 
   /** The process is dead. If Node.js waits for it, its exit is reported in a moment. */

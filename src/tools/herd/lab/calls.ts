@@ -87,7 +87,7 @@ export function whyNoExclusive(listenerFd: number): string | undefined {
   try {
     const result = addToEpoll(epollFd, listenerFd, true)
     if (result >= 0) return undefined
-    return `the system refuses EPOLLEXCLUSIVE with ${errnoName(result)} (Linux has it from 4.5 on)`
+    return `the system rejects EPOLLEXCLUSIVE with ${errnoName(result)} (it requires Linux 4.5)`
   } finally {
     close(epollFd)
   }

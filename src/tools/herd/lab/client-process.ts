@@ -33,7 +33,7 @@ export class AskedProcess {
     try {
       const answer = once(this.#process, 'message', { signal: either })
       const end = once(this.#process, 'exit', { signal: either }).then(() => {
-        throw new ClientGone('the load client has ended')
+        throw new ClientGone('the load client exited')
       })
       this.#process.send(question)
       const message = new ClientGone('the load client did not answer in time')

@@ -86,7 +86,7 @@ function listOf<T extends string>(
   if (stranger !== undefined) {
     const list = known.join(', ')
     throw new UsageError(
-      `${flag} has no ${what} ${JSON.stringify(stranger)}: the known ones are ${list}`,
+      `unknown ${what} ${JSON.stringify(stranger)} in ${flag}: expected one of ${list}`,
     )
   }
   const asked = new Set(names)

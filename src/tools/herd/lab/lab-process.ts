@@ -76,7 +76,7 @@ export class LabProcess {
     if (!this.#over) return
     const { exitCode, signalCode } = this.#process
     const how = signalCode === null ? `code ${exitCode}` : signalCode
-    const error = new KidError(`a process of the lab, ${this.#name}, ended with ${how}`)
+    const error = new KidError(`the lab process ${this.#name} exited with ${how}`)
     error.cause = sentenceIn(this.#said)
     throw error
   }

@@ -15,5 +15,5 @@ export function whyTooBusy(lines: readonly ResultLine[]): string | undefined {
   const { median } = summarize(others)
   if (median <= tooShared) return undefined
   const share = Math.round(100 * median)
-  return `The machine was too busy to measure: other programs had ${share} % of its cores. Run this again when it is idle.`
+  return `The machine was too busy to measure: other programs used ${share} % of its cores. Run this again when it is idle.`
 }

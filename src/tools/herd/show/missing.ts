@@ -6,7 +6,7 @@ import { cellsOf } from './figures.js'
 /** Sentences for the tables and the report; none if nothing is missing. */
 export function missingOf({ options }: RunLine, lines: readonly ResultLine[]): string[] {
   const cells = cellsOf(lines)
-  if (cells.length === 0) return ['This run was ended before anything was measured.']
+  if (cells.length === 0) return ['This run was interrupted before anything was measured.']
   const roundsOf = (strategy: string) =>
     cells
       .filter((cell) => cell.strategy === strategy)
@@ -19,7 +19,9 @@ export function missingOf({ options }: RunLine, lines: readonly ResultLine[]): s
   const shapes = options.shapes.filter((shape) => !cells.some((cell) => cell.shape === shape))
   const whose = rare.length === expected.length ? 'all strategies' : rare.join(', ')
   return [
-    ...(never.length === 0 ? [] : [`Not measured, because the run ended: ${never.join(', ')}.`]),
+    ...(never.length === 0
+      ? []
+      : [`Not measured, because the run was interrupted: ${never.join(', ')}.`]),
     ...(rare.length === 0 ? [] : [`Measured in fewer than ${options.rounds} rounds: ${whose}.`]),
     ...(shapes.length === 0 ? [] : [`Nothing was measured under ${shapes.join(', ')}.`]),
   ]

@@ -95,7 +95,7 @@ const measurement = z
     warnings: z.array(text),
   })
   .refine((line) => line.kidsAccepted.length <= line.kids, {
-    message: 'more kids accepted than there are',
+    message: 'more kids accepted than exist',
     path: ['kidsAccepted'],
   }) satisfies z.ZodType<MeasurementLine>
 
@@ -113,7 +113,7 @@ const timeline = z
     wakes: z.array(z.tuple([count, amount, z.union([z.literal(0), z.literal(1)])])).max(10_000),
   })
   .refine(({ kids, wakes }) => wakes.every(([kid]) => kid < kids), {
-    message: 'a kid beyond the last',
+    message: 'a kid number is out of range',
     path: ['wakes'],
   }) satisfies z.ZodType<TimelineLine>
 
@@ -124,7 +124,8 @@ export function readResults(file: string): [RunLine, ...ResultLine[]] {
   let content: string
   try {
     const { size } = statSync(file)
-    if (size > mostBytes) throw new UsageError(`${file} is larger than 256 MiB: no results of ours`)
+    if (size > mostBytes)
+      throw new UsageError(`${file} is larger than 256 MiB, so it cannot be a herd results file`)
     content = readFileSync(file, 'utf8')
   } catch (error) {
     if (error instanceof UsageError) throw error
@@ -145,7 +146,7 @@ export function parseResults(content: string, file: string): [RunLine, ...Result
   }
   const other = rest.findIndex(({ type }) => type === 'run')
   if (other !== -1) {
-    throw new UsageError(`${file}, line ${other + 2}: a second run; each has a file of its own`)
+    throw new UsageError(`${file}, line ${other + 2}: a second run; each run needs its own file`)
   }
   return [first, ...rest]
 }
@@ -155,10 +156,12 @@ function parseLine(line: string, number: number, file: string): ResultLine {
   try {
     value = JSON.parse(line)
   } catch {
-    throw new UsageError(`${file}, line ${number} is cut short or no JSON`)
+    throw new UsageError(`${file}, line ${number} is truncated or not JSON`)
   }
   if (((value as Partial<RunLine> | null)?.format ?? 0) > format) {
-    throw new UsageError(`${file} is of a later release of preforkd, which can draw it`)
+    throw new UsageError(
+      `${file} was written by a later release of preforkd: use that release to draw it`,
+    )
   }
   const read = anyLine.safeParse(value)
   if (read.success) return read.data
@@ -166,6 +169,6 @@ function parseLine(line: string, number: number, file: string): ResultLine {
   const where = issue?.path.join('.') ?? ''
   const what = where === '' ? 'it' : where
   throw new UsageError(
-    `${file}, line ${number} is no result of the lab: ${what}: ${issue?.message ?? 'is wrong'}`,
+    `${file}, line ${number} is not a valid result: ${what}: ${issue?.message ?? 'is invalid'}`,
   )
 }

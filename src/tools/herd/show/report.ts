@@ -25,7 +25,7 @@ export function reportOf([run, ...rest]: readonly [RunLine, ...ResultLine[]]): s
     ...plotsOf(rest).map((group) => figuresOf(group, cells)),
     element('h2', {}, 'Figures'),
     p(
-      `Each figure is the median of all rounds. Below it are the range, if it is not too small to show, and the ratio to ${baseline} in the same round (for servers: to cluster-rr). "Not resolved" means that the rounds contradict each other, or that there are fewer than three. The first column shows the herd: kids that wake for nothing have more context switches. They hardly have more empty accepts, because poll and epoll check again inside the kernel and sleep on.`,
+      `Each figure is the median of all rounds. Below it are the range, unless it is too small to show, and the ratio to ${baseline} in the same round (for servers, to cluster-rr). "Not resolved" means that the rounds disagree, or that there are fewer than three. The first column reveals the herd: kids that wake needlessly have more context switches. They have hardly any more empty accepts, because poll and epoll recheck inside the kernel and go back to sleep.`,
     ),
     ...tables,
     ...method(run, rest),
@@ -121,14 +121,14 @@ function careOf(cells: readonly Cell[], id?: string): string {
     const whom = [...who].map(([strategy, rounds]) =>
       rounds === 1 ? strategy : `${strategy} (${rounds} rounds)`,
     )
-    return element('li', {}, escaped(`${first} The same or similar for: ${whom.join(', ')}.`))
+    return element('li', {}, escaped(`${first} Similar warnings apply to: ${whom.join(', ')}.`))
   })
   const more = about.size - items.length
   if (more > 0) items.push(element('li', {}, `And ${more} more warnings: see results.jsonl.`))
   return element(
     'div',
     { class: 'care', id },
-    '\u26a0 Read with care:',
+    '\u26a0 Interpret with care:',
     element('ul', {}, ...items),
   )
 }
@@ -144,7 +144,7 @@ function figuresOf(
     doubtful.length === 0
       ? ''
       : p(
-          `\u26a0 A saturated client, overflows or failures are in: ${listed(doubtful)}. Do not trust their lines.`,
+          `\u26a0 These had a saturated client, overflows or failures: ${listed(doubtful)}. Their lines are unreliable.`,
           { class: 'care' },
         )
   return [
@@ -179,11 +179,11 @@ function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
       'ul',
       {},
       ...[
-        `Strategies of the lab share one kid: it accepts, reads a byte, writes a byte and closes, over bare system calls. They differ only in which kids wake. Servers have Node.js around every connection, so they are compared only with each other.`,
-        `Each round measures every strategy once, in a random order (seed ${options.seed}). So if the machine becomes slower, it does for all strategies. Ratios are taken within a round.`,
-        `The load client is a process of its own, its connections end with a reset, and it reports how busy it was. ${options.clients} clients run in the closed loop of saturate; open and stall have ${plain(options.rate)} arrivals a second, and latency there counts from the time at which a connection should have begun.`,
-        `Counters are read from /proc before and after a measurement, after a warm-up: context switches are the kernel's own count of wakeups, including wakeups that never reach the program. For servers all threads are counted, for the lab's kids only the main thread.`,
-        `Jain's index is 1 if all kids had the same number of connections. "If random" is the index for the same number of connections, given to kids at random.`,
+        'All lab strategies use the same kid: it accepts, reads a byte, writes a byte and closes, using raw system calls. They differ only in which kids wake up. The servers handle each connection with Node.js sockets, so they are compared only with each other.',
+        `Each round measures every strategy once, in random order (seed ${options.seed}), so a slowdown of the machine affects all strategies alike. Ratios are calculated within a round.`,
+        `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${plain(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
+        "Counters are read from /proc before and after each measurement, following a warm-up. Context switches are the kernel's own count of wakeups, including those that never reach the program. All threads are counted for servers, but only the main thread for the lab's kids.",
+        'Jain\'s index is 1 if all kids received the same number of connections. "If random" is the index that the same number of connections would give if they were assigned at random.',
       ].map((text) => element('li', {}, escaped(text))),
     ),
     element('h2', {}, 'Limits'),
@@ -191,10 +191,10 @@ function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
       'ul',
       {},
       ...[
-        'Everything runs on loopback, on one machine. Client and kids share its cores, so throughput is that of both together. In short runs you can trust counts, but often not p99, and not differences in throughput of less than a third.',
+        'Everything runs over loopback on one machine. The client and the kids share its cores, so throughput reflects both. In short runs, counts are reliable, but p99 often is not, nor are throughput differences of less than a third.',
         'Every strategy has one extra switch per connection, because a kid waits for the byte of its client. The sweep begins with one kid; its switches are not caused by a herd.',
-        'Accept mutexes other than a file lock, io_uring, and a choice of kid by BPF are not measured.',
-        'Overflows and drops are those of the whole machine during a measurement.',
+        'Accept mutexes other than a file lock, io_uring, and kid selection with BPF are not measured.',
+        'Overflows and drops are counted for the whole machine during a measurement.',
       ].map((text) => element('li', {}, escaped(text))),
     ),
     missing.length === 0 ? '' : element('h2', {}, 'Left out') + element('ul', {}, ...missing),
@@ -210,7 +210,7 @@ function method({ options }: RunLine, rest: readonly ResultLine[]): string[] {
     element(
       'footer',
       {},
-      'Every number is in results.jsonl; preforkd herd report draws this page again from it.',
+      'All numbers are in results.jsonl; preforkd herd report regenerates this page from that file.',
     ),
   ]
 }

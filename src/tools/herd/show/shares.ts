@@ -31,7 +31,7 @@ const row = { height: 46, bars: 30, left: 122, right: 322, top: 44 }
 /** Draws the cells of one shape with one number of kids: one row for each strategy, one bar for each kid. */
 export function sharesPlot(cells: readonly Cell[], title: string): Plot {
   const description =
-    "Each kid's part of all connections, the busiest kid first, one row for each strategy; the dashed line is the fair share."
+    "Each kid's share of all connections, the busiest kid first, one row for each strategy; the dashed line is the fair share."
   const rows = cells
     .map((cell) => ({ cell, shares: sharesOf(cell) }))
     .filter(({ shares }) => shares.length > 0)
@@ -61,7 +61,7 @@ export function sharesPlot(cells: readonly Cell[], title: string): Plot {
       ...bars,
       element('line', { class: 'axis', x1: row.left, x2: row.right, y1: base, y2: base }),
       element('line', { class: 'fair', x1: row.left - 2, x2: row.right + 2, y1: line, y2: line }),
-      label(row.right + 8, base - 17, `most ${percent(most)}`, { class: 'small' }),
+      label(row.right + 8, base - 17, `max ${percent(most)}`, { class: 'small' }),
       label(row.right + 8, base - 3, jainOf(cell), { class: 'small soft' }),
     )
   })
@@ -91,7 +91,7 @@ export function lorenzPlot(cells: readonly Cell[], title: string): Plot {
   return linePlot({
     title,
     description:
-      'The part of all connections that the least busy kids had together: on the diagonal all kids have the same; a line along the bottom means that one kid had everything.',
+      'The cumulative share of connections, starting with the least busy kids: the diagonal is an equal distribution, and a line along the bottom means that one kid got everything.',
     names: { x: '% of the kids, the least busy first', y: '% of the connections' },
     series: series.sort((a, b) => evenness(b) - evenness(a)),
     level: true,

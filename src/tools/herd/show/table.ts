@@ -34,22 +34,22 @@ const honest = (shape: ShapeName) => shape !== 'saturate' && shape !== 'burst'
 const columns: readonly Column[] = [
   { head: 'switches, kids', meaning: 'context switches of all kids per connection', metric: metrics.kidSwitches, write: plain, ratio: true },
   { head: 'switches, parent', meaning: 'context switches of the parent per connection', metric: metrics.parentSwitches, write: plain },
-  { head: 'waits returned', meaning: 'returns of the wait to the program, per connection', metric: each('waits'), write: plain },
+  { head: 'waits returned', meaning: 'times that the wait call returned, per connection', metric: each('waits'), write: plain },
   { head: 'empty accepts', meaning: 'accepts that found nothing, per connection', metric: each('emptyAccepts'), write: plain },
   { head: 'CPU, kids', meaning: 'CPU of all kids per connection', metric: each('kidCpuUs'), write: time, ratio: true },
   { head: 'CPU, parent', meaning: 'CPU of the parent per connection', metric: each('parentCpuUs'), write: time },
-  { head: 'ready, waiting', meaning: 'how long kids and parent waited for a core, per connection', metric: metrics.delay, write: time },
-  { head: 'p50', meaning: 'half of the connections were answered within', metric: metrics.p50, write: time, under: honest },
-  { head: 'p99', meaning: '99 % of the connections were answered within', metric: metrics.p99, write: time, ratio: true, under: honest },
-  { head: 'p99.9', meaning: '99.9 % of the connections were answered within', metric: ({ latencyUs }) => latencyUs.p999, write: time, under: honest },
+  { head: 'run queue delay', meaning: 'how long kids and parent waited for a core, per connection', metric: metrics.delay, write: time },
+  { head: 'p50', meaning: 'median latency', metric: metrics.p50, write: time, under: honest },
+  { head: 'p99', meaning: '99th percentile of latency', metric: metrics.p99, write: time, ratio: true, under: honest },
+  { head: 'p99.9', meaning: '99.9th percentile of latency', metric: ({ latencyUs }) => latencyUs.p999, write: time, under: honest },
   { head: 'last reply', meaning: 'from the start of a burst to its last reply, median of all bursts', metric: metrics.lastReply, write: (ms) => time(ms * 1000), ratio: true, under: (shape) => shape === 'burst' },
-  { head: 'connections/s', meaning: 'connections answered a second', metric: ({ perSecond }) => perSecond, write: plain, ratio: true, under: (shape) => shape === 'saturate' },
+  { head: 'connections/s', meaning: 'connections answered per second', metric: ({ perSecond }) => perSecond, write: plain, ratio: true, under: (shape) => shape === 'saturate' },
   { head: 'Jain', meaning: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, write: plain },
   { head: 'if random', meaning: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, write: plain },
-  { head: 'largest share', meaning: 'the part of all connections that one kid had', metric: ({ largestShare }) => largestShare, write: percent },
-  { head: 'never used', meaning: 'kids without any connection', metric: ({ neverUsed }) => neverUsed, write: plain },
-  { head: 'longest queue', meaning: 'the largest number of connections that waited', metric: metrics.longestQueue, write: plain },
-  { head: 'client busy', meaning: "the load client's CPU as a part of one core", metric: ({ client }) => client.busy, write: percent },
+  { head: 'largest share', meaning: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, write: percent },
+  { head: 'never used', meaning: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, write: plain },
+  { head: 'longest queue', meaning: 'the maximum number of waiting connections', metric: metrics.longestQueue, write: plain },
+  { head: 'client busy', meaning: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, write: percent },
 ]
 
 /** A table for the cells of one shape with one number of kids. */
@@ -68,7 +68,11 @@ export function tableOf(cells: readonly Cell[]): string {
     const mark = doubtful
       ? element(
           'a',
-          { class: 'mark', href: `#care-${placeOf(cell)}`, title: 'read with care: see below' },
+          {
+            class: 'mark',
+            href: `#care-${placeOf(cell)}`,
+            title: 'interpret with care: see below',
+          },
           '\u26a0',
         )
       : ''
@@ -79,9 +83,8 @@ export function tableOf(cells: readonly Cell[]): string {
     const mine = cells.filter((cell) => cell.kind === kind)
     if (mine.length === 0) return []
     const base = mine.map((cell) => baselineOf(cell, cells)).find((found) => found !== undefined)
-    const to = base === undefined ? '' : `; ratios are to ${base.strategy}`
-    const title =
-      kind === 'lab' ? `The lab's kids${to}` : `Servers, with Node.js around every connection${to}`
+    const to = base === undefined ? '' : `; ratios are relative to ${base.strategy}`
+    const title = kind === 'lab' ? `The lab's kids${to}` : `Full Node.js servers${to}`
     const heading = element('th', { colspan: shown.length + 1, scope: 'colgroup' }, escaped(title))
     return [element('tbody', {}, element('tr', { class: 'kind' }, heading), ...mine.map(rowOf))]
   })
@@ -109,7 +112,7 @@ export function placeOf({ shape, kids }: Pick<Cell, 'shape' | 'kids'>): string {
 
 function dataOf({ metric, write, ratio }: Column, cell: Cell, cells: readonly Cell[]): string {
   const summary = summaryOf(cell, metric)
-  if (summary === null) return element('td', { class: 'none', title: 'not known' }, '\u2013')
+  if (summary === null) return element('td', { class: 'none', title: 'unknown' }, '\u2013')
   const { median, least, most } = summary
   const value = element('b', {}, escaped(write(median)))
   const isRange = write(least) !== write(most)

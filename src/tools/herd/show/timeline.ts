@@ -56,7 +56,7 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
       return element('circle', { class: one === 1 ? 'dot' : 'hollow', cx, cy: y(kid), r: radius })
     }),
   )
-  const told = `kid; ${wakes} kids woke for ${connections.length} connections, ${wakes - got} for nothing`
+  const told = `kid; ${wakes} wakeups for ${connections.length} connections, ${wakes - got} for nothing`
   return {
     ...{ title, description, width, height: bottom + 26 },
     body: [

@@ -29,7 +29,7 @@ export function verdictOf(lines: readonly ResultLine[]): string {
   const stall = stallClause(cells)
   if (stall !== undefined) clauses.push(stall)
   if (clauses.length === 0) {
-    return 'This run is too small for a verdict: it takes trickle or sweep with 8 kids or more.'
+    return 'This run is too small for a verdict: it requires trickle or sweep with 8 kids or more.'
   }
   const sentence = clauses.join('; ')
   return `${sentence[0]?.toUpperCase()}${sentence.slice(1)}.`
@@ -42,20 +42,21 @@ function herdClauses(cells: readonly Cell[], kind: Cell['kind']): string[] {
   const of = (growth: Growth) => list.filter((each) => each.growth === growth)
   const clauses: string[] = []
   const [herd, between, flat] = [of('herd'), of('between'), of('flat')]
-  const whose = kind === 'server' ? 'of the servers, ' : ''
+  const whose = kind === 'server' ? 'among the servers, ' : ''
   if (herd.length > 0) {
     clauses.push(
-      `${names(herd)} ${verb(herd, 'has', 'have')} a herd, ${switchesOf(herd)} context switches for a connection with ${kids} kids waiting`,
+      `${names(herd)} ${verb(herd, 'has', 'have')} a herd, ${switchesOf(herd)} context switches per connection with ${kids} kids waiting`,
     )
   }
   if (between.length > 0) {
     clauses.push(
-      `${names(between)} ${verb(between, 'lies', 'lie')} between, with ${switchesOf(between)}`,
+      `${names(between)} ${verb(between, 'lies', 'lie')} in between, with ${switchesOf(between)}`,
     )
   }
   if (flat.length > 0) {
-    const however = swept === undefined ? `with ${kids} kids` : 'however many kids wait'
-    clauses.push(`${names(flat)} ${verb(flat, 'makes', 'make')} ${switchesOf(flat)} ${however}`)
+    const however =
+      swept === undefined ? `with ${kids} kids` : 'regardless of the number of waiting kids'
+    clauses.push(`${names(flat)} ${verb(flat, 'needs', 'need')} ${switchesOf(flat)} ${however}`)
   }
   return clauses.map((clause, i) => (i === 0 ? `${whose}${clause}` : clause))
 }
@@ -120,7 +121,7 @@ function stallClause(cells: readonly Cell[]): string | undefined {
   )
   if (slow.length === 0) return undefined
   const told = slow.map((cell) => `${time(p99(cell) ?? 0)} under ${cell.strategy}`)
-  return `while 1 % of the connections hold a kid for long, p99 of the others is ${time(unit)} under ${baseline} but ${andOf(told)}`
+  return `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${time(unit)} under ${baseline} but ${andOf(told)}`
 }
 
 function names(list: readonly Grown[]): string {

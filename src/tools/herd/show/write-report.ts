@@ -21,7 +21,7 @@ export function writeReport(directory: string, lines: readonly [RunLine, ...Resu
   try {
     mkdirSync(plots, { recursive: true })
   } catch (error) {
-    throw new UsageError(`cannot make the directory ${directory}: ${codeOf(error)}`)
+    throw new UsageError(`cannot create the directory ${directory}: ${codeOf(error)}`)
   }
   const page = join(directory, 'report.html')
   try {

@@ -59,7 +59,7 @@ export function linesOf(before: Sample, after: Sample, most = Number.POSITIVE_IN
     ...shown.map(({ pid, rates }) => line('kid', `${pid}`, rates)),
     ...(left === 0 ? [] : [`... and ${left} more kids`]),
     line('kids', `${kids.length}`, total(known)),
-    ...after.listeners.map(({ address, depth }) => `queue ${address}: ${depth} wait`),
+    ...after.listeners.map(({ address, depth }) => `queue ${address}: ${depth} waiting`),
     ...changes(before, after),
   ]
 }
@@ -84,7 +84,7 @@ function changes(before: Sample, after: Sample): string[] {
   const overflows = after.overflows - before.overflows
   const drops = after.drops - before.drops
   return [
-    ...(came + went > 0 ? [`kids: ${came} came, ${went} went`] : []),
+    ...(came + went > 0 ? [`kids: ${came} started, ${went} exited`] : []),
     ...(overflows + drops > 0
       ? [`listeners of this machine overflowed ${overflows} times, dropped ${drops}`]
       : []),
@@ -96,10 +96,10 @@ export function unseen({ parent, kids, listeners, hidden, costs }: Sample): stri
   const noSchedstat = [...costs.values()].some(({ cpuNs }: Cost) => cpuNs === null)
   return [
     ...(kids.length === 0 ? [`process ${parent} has no kids`] : []),
-    ...(noSchedstat ? ['this kernel keeps no schedstat: CPU and delay are not known'] : []),
+    ...(noSchedstat ? ['this kernel has no schedstat: CPU and delay are unknown'] : []),
     ...(hidden.length > 0
       ? [
-          `the descriptors of ${hidden.length} processes (${hidden[0]} for one) cannot be read: run as their user or as root to see all queues`,
+          `cannot read the descriptors of ${hidden.length} processes (such as ${hidden[0]}): run as their user or as root to see all queues`,
         ]
       : []),
     ...(hidden.length === 0 && listeners.length === 0

@@ -46,7 +46,7 @@ export async function watch(pid: number, options: WatchOptions): Promise<void> {
     }
     const after = takeSample(pid, startedAt)
     if (after === undefined) {
-      write(`process ${pid} has ended\n`)
+      write(`process ${pid} has exited\n`)
       return
     }
     const remarks = unseen(after)

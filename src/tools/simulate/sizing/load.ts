@@ -28,7 +28,7 @@ export function rateOf(text: string): number {
   const seconds = { s: 1, m: 60, h: 3_600 }[unit] ?? 0
   if (Number(number) > 0) return Number(number) / seconds / 1_000
   throw new UsageError(
-    `--rate must be a number of requests with their time, as in 300/s, not ${JSON.stringify(text)}`,
+    `--rate must be a number of requests per time unit, such as 300/s, not ${JSON.stringify(text)}`,
   )
 }
 
@@ -62,7 +62,9 @@ export function recordedIn(file: string): Load {
   }
   const [first = '', ...lines] = text.trimEnd().split(/\r?\n/)
   if (first.trim() !== recordingOpens) {
-    const why = first.startsWith('preforkd-load ') ? ': a later preforkd has written it' : ''
+    const why = first.startsWith('preforkd-load ')
+      ? ': it was written by a later release of preforkd'
+      : ''
     throw new UsageError(`--from ${file} must begin with the line ${recordingOpens}${why}`)
   }
   const visits = lines.map((line, at): Visit => visitOf(line, `line ${at + 2} of ${file}`))
@@ -78,7 +80,7 @@ function visitOf(line: string, where: string): Visit {
   const words = line.trim().split(/\s+/)
   if (words.length !== 3 || !words.every((word) => /^\d{1,15}(\.\d+)?$/.test(word))) {
     throw new UsageError(
-      `${where} must have three numbers of milliseconds, when a request came, its CPU time and its waiting, not ${JSON.stringify(line.slice(0, 60))}`,
+      `${where} must contain three numbers in milliseconds (arrival time, CPU time and wait time), not ${JSON.stringify(line.slice(0, 60))}`,
     )
   }
   const [at = 0, cpu = 0, wait = 0] = words.map(Number)

@@ -39,8 +39,8 @@ export function pictureOf(rows: readonly Row[]): string {
 function waitingPlot(rows: readonly Row[]): Plot {
   return linePlot({
     title: 'How long clients waited',
-    description: 'Time until a handler began, by percentile.',
-    names: { x: 'part of the clients that waited no longer', y: 'waiting' },
+    description: 'Time until the handler started, by percentile.',
+    names: { x: 'percentile of clients', y: 'waiting' },
     series: rows.map(({ name, findings }, i) => ({
       name,
       colour: i % colours,
@@ -63,7 +63,7 @@ function byPercentile(sorted: Float64Array): [number, number][] {
 function kidsPlot(rows: readonly Row[]): Plot {
   return linePlot({
     title: 'Kids',
-    description: 'Kids that were up, over time.',
+    description: 'Running kids over time.',
     names: { x: 'seconds', y: 'kids' },
     series: rows.map(({ name, findings }, i) => ({
       name,

@@ -17,7 +17,7 @@ export function targetOf(text: string): Target {
   const most = timeOf(time)
   if (percent === undefined || most === undefined) {
     throw new UsageError(
-      `--target must be like 'p99 wait < 50ms' or 'p50 latency < 1s', not ${JSON.stringify(text)}`,
+      `--target must look like 'p99 wait < 50ms' or 'p50 latency < 1s', not ${JSON.stringify(text)}`,
     )
   }
   return ({ waits, latencies, unserved }) =>

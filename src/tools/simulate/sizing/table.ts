@@ -85,7 +85,7 @@ function remarksOn(name: string, findings: Findings): string[] {
   if (cores >= all) {
     remarks.push(`${what}too few cores: more kids would not help`)
   } else if (slots >= all && goodput === undefined) {
-    remarks.push(`${what}too few slots: clients wait longer and longer`)
+    remarks.push(`${what}too few slots: waiting times keep growing`)
   }
   return remarks
 }

@@ -64,14 +64,14 @@ function samplesIn(file: string): number[] {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     throw new UsageError(
-      `${file} in --service is no time with a unit, and no file of times: ${code}`,
+      `${file} in --service is neither a time with a unit nor a readable file: ${code}`,
     )
   }
   const lines = text.trim().split(/\s*\n\s*/)
   const wrong = lines.findIndex((line) => !/^\d+(\.\d+)?$/.test(line))
   if (wrong === -1) return lines.map(Number)
   throw new UsageError(
-    `${file} must have a number of milliseconds in each line, not ${JSON.stringify(lines[wrong]?.slice(0, 60))} in line ${wrong + 1}`,
+    `${file} must contain one number of milliseconds per line, not ${JSON.stringify(lines[wrong]?.slice(0, 60))} on line ${wrong + 1}`,
   )
 }
 
@@ -81,7 +81,7 @@ export function withBlocks(work: Work, text: string): Work {
   const lasts = timeOf(time)
   if (lasts === undefined || Number(percent) > 100) {
     throw new UsageError(
-      `--block must be a part of the requests and a time, as in 10%:50ms, not ${JSON.stringify(text)}`,
+      `--block must be a percentage of requests and a time, such as 10%:50ms, not ${JSON.stringify(text)}`,
     )
   }
   const part = Number(percent) / 100

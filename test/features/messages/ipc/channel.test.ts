@@ -54,7 +54,10 @@ t.test('questions have answers, now or later, or are refused', async (t) => {
   await t.rejects(one.ask('rejects'), { code: 'REFUSED', message: 'a text' })
   await t.rejects(one.ask('odd'), { code: 'REFUSED', message: /BigInt/ })
   await t.rejects(one.ask('long'), { code: 'REFUSED', message: /2097152 bytes/ })
-  await t.rejects(one.ask('nobody'), { code: 'REFUSED', message: 'nobody answers "nobody" here' })
+  await t.rejects(one.ask('nobody'), {
+    code: 'REFUSED',
+    message: 'no handler is registered for "nobody"',
+  })
   const late = { code: 'TIMEOUT', message: 'no answer to "never" within 10 ms' }
   await t.rejects(one.ask('never', undefined, { timeout: 10 }), late)
   const open = t.rejects(one.ask('never'), { code: 'CLOSED' })
@@ -68,7 +71,7 @@ t.test('who asks too much at once is refused, and can ask again later', async (t
   const waiting: (() => void)[] = []
   other.answer('wait', () => new Promise<void>((resolve) => waiting.push(resolve)))
   const asked = Array.from({ length: 1_025 }, () => one.ask('wait'))
-  await t.rejects(asked.pop() as Promise<unknown>, { message: 'too many questions at once' })
+  await t.rejects(asked.pop() as Promise<unknown>, { message: 'too many concurrent requests' })
   for (const settle of waiting) settle()
   await Promise.all(asked)
   const again = one.ask('wait')
@@ -120,7 +123,7 @@ t.test('what is no message closes the channel, after the messages before it', as
   const open = t.rejects(channel.ask('x'), { code: 'CLOSED' })
   out.write(Buffer.concat([...encodeFrame('message', 'x', 0, 1), Buffer.alloc(12, 255)]))
   out.write(Buffer.concat(encodeFrame('message', 'x', 0, 2)))
-  await t.rejects(channel.closed, { code: 'MALFORMED', message: /^the other side has sent a m/ })
+  await t.rejects(channel.closed, { code: 'MALFORMED', message: /^the other side sent a m/ })
   await open
   await t.rejects(channel.drained(), { code: 'CLOSED' })
   t.strictSame(heard, [1])

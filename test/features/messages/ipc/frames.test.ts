@@ -23,7 +23,7 @@ t.test('bytes are neither copied when they are sent nor when they come in one pi
 })
 
 t.test('what cannot be written is refused by the side that sends it', async (t) => {
-  t.throws(() => message('x', () => 1), /a function cannot be written as JSON/)
+  t.throws(() => message('x', () => 1), /a function cannot be serialized as JSON/)
   t.throws(() => message('x', 1n), TypeError)
   for (const type of ['', 'ü', 'a\n', 'x'.repeat(256)])
     t.throws(() => message(type), /255 printable/)
@@ -37,14 +37,14 @@ t.test('bytes that are no frame are refused as soon as it can be seen', async (t
     return bad
   }
   for (const [bytes, refusal] of [
-    [with_(0, 255), 'a message of 4278190086 bytes, where 8192 are allowed'],
+    [with_(0, 255), 'a message of 4278190086 bytes, the limit is 8192'],
     [with_(0, 0, 0, 0, 2), 'a type that is longer than its message'],
     [with_(4, 0, 0, 0, 0), 'a question without a number'],
     [with_(8, 0), 'a message with a number'],
     [with_(8, 2), 'an answer with a type'],
     [with_(8, 9), 'a message of kind 9'],
-    [with_(9, 9), 'data of form 9'],
-    [with_(9, 0), 'data of no form'],
+    [with_(9, 9), 'data in unknown format 9'],
+    [with_(9, 0), 'data without a format'],
     [with_(10, 0), 'a question without a type'],
     [with_(11, 1), 'a header that does not end with 0'],
     [with_(12, 7), 'a type that is not printable'],
@@ -56,7 +56,7 @@ t.test('bytes that are no frame are refused as soon as it can be seen', async (t
     t.equal(read([good, bytes]).frames.length, 1)
   }
   // A length that cannot be true is refused before anything that long has come.
-  t.match(read([with_(0, 255).subarray(0, 12)]).refusal, /where 8192 are allowed/)
+  t.match(read([with_(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
 })
 
 const data = fc.oneof(

@@ -72,6 +72,6 @@ export function read(chunks: readonly Buffer[]): { frames: Frame[]; refusal: str
     return { frames, refusal: reader.isWithin ? 'within a message' : '' }
   } catch (error) {
     if (!(error instanceof ChannelError) || error.code !== 'MALFORMED') throw error
-    return { frames, refusal: error.message.replace('the other side has sent ', '') }
+    return { frames, refusal: error.message.replace('the other side sent ', '') }
   }
 }

@@ -136,7 +136,7 @@ t.test('shares: a bar a kid, as high as its part beside the fair line', async (t
   const bars = find(svg, { class: 'bar' }).map(({ attributes }) => Number(attributes.height))
   t.strictSame(bars, [30, 30, 30, 30, 30, 0, 0, 0])
   t.equal(find(svg, { class: 'fair' }).length, 2)
-  t.ok(labels(svg).includes('most 100 %'))
+  t.ok(labels(svg).includes('max 100 %'))
 })
 
 t.test('queues: a row a strategy, all of one round and to one scale', async (t) => {
@@ -153,7 +153,7 @@ t.test('queues: a row a strategy, all of one round and to one scale', async (t) 
   ]
   const svg = draw(queuePlot(cells(...lines), 'stall'))
   const texts = labels(svg)
-  for (const text of ['accept', 'reuseport', 'most 1', 'most 4', 'rounds: 0 \u2013 9'])
+  for (const text of ['accept', 'reuseport', 'max 1', 'max 4', 'rounds: 0 \u2013 9'])
     t.ok(texts.includes(text), text)
   t.ok(texts.includes('milliseconds since the load began, round 3'), 'neither calm nor worst')
   const heights = ['c0', 'c4'].map((name) => {
@@ -218,7 +218,7 @@ t.test('timeline: a mark a wakeup, filled where it got a connection', async (t) 
   const svg = draw(timelinePlot(timeline('epoll', 8, 10), 'epoll'))
   t.equal(find(svg, { class: 'dot' }).length, 10)
   t.equal(find(svg, { class: 'hollow' }).length, 70)
-  t.match(labels(svg)[1], '80 kids woke for 10 connections, 70 for nothing')
+  t.match(labels(svg)[1], '80 wakeups for 10 connections, 70 for nothing')
   const long = draw(timelinePlot(timeline('accept', 64, 500), 'accept'))
   t.equal(find(long, { class: 'dot' }).length, 40, 'only the first are shown')
   t.strictSame(timelineText(timeline('epoll', 3, 4)), [

@@ -96,7 +96,7 @@ t.test('if other programs had the cores, the report says so instead of a verdict
       measurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
     )
   const busy =
-    'The machine was too busy to measure: other programs had 60 % of its cores. Run this again when it is idle.'
+    'The machine was too busy to measure: other programs used 60 % of its cores. Run this again when it is idle.'
   t.equal(verdictOf(lines(0.6)), busy)
   t.ok(formatTables(lines(0.6)).startsWith(busy))
   t.notMatch(`${verdictOf(lines(0.1))} ${formatTables(lines(0.1))}`, /too busy/)
@@ -125,20 +125,26 @@ t.test('warnings stand by the table and the plots they are about', async (t) => 
     ({ attributes }) => attributes.id === 'care-open-8',
   )
   t.strictSame(table === undefined ? [] : find(table, { name: 'li' }).map(({ text }) => text), [
-    '3 connections failed. <b> The same or similar for: accept (2 rounds).',
-    'The client was the bottleneck. The same or similar for: accept.',
+    '3 connections failed. <b> Similar warnings apply to: accept (2 rounds).',
+    'The client was the bottleneck. Similar warnings apply to: accept.',
   ])
   t.equal(find(html, { class: 'mark' }).length, 1)
-  t.match(html.text, 'are in: accept under open with 8 kids.')
+  t.match(html.text, 'failures: accept under open with 8 kids.')
 })
 
 t.test('a run that was interrupted is drawn with what it has', async (t) => {
-  t.match(page([run]).text, 'ended before anything was measured')
+  t.match(page([run]).text, 'interrupted before anything was measured')
   const html = page([run, measurement('epoll', 'trickle'), timeline('epoll', 8, 3)])
-  t.match(html.text, 'Not measured, because the run ended: accept, poll, epollexclusive, ')
+  t.match(
+    html.text,
+    'Not measured, because the run was interrupted: accept, poll, epollexclusive, ',
+  )
   t.match(html.text, 'Measured in fewer than 3 rounds: epoll. Nothing was measured under open, ')
   t.equal(find(html, { name: 'table' }).length, 1)
-  t.match(formatTables([run, measurement('epoll', 'trickle')]), /ended: accept, poll, .*preforkd/)
+  t.match(
+    formatTables([run, measurement('epoll', 'trickle')]),
+    /interrupted: accept, poll, .*preforkd/,
+  )
   t.strictSame(missingOf(run, sampleRun()), [])
 })
 
@@ -160,10 +166,10 @@ t.test('the verdict is made from the figures', async (t) => {
   t.match(
     verdictOf(lines),
     new RegExp(
-      `^Poll and epoll have a herd, ${number} to ${number} context switches for a connection with 64 kids waiting; ` +
-        `flock lies between, with ${number}; accept, epollexclusive, reuseport, command and queue make ${number} to ${number} however many kids wait; ` +
-        `of the servers, cluster-none has a herd, .*; preforkd and cluster-rr make .*; ` +
-        `while 1 % of the connections hold a kid for long, p99 of the others is ${number} \u00b5s under accept but ${number} ms under reuseport.$`,
+      `^Poll and epoll have a herd, ${number} to ${number} context switches per connection with 64 kids waiting; ` +
+        `flock lies in between, with ${number}; accept, epollexclusive, reuseport, command and queue need ${number} to ${number} regardless of the number of waiting kids; ` +
+        `among the servers, cluster-none has a herd, .*; preforkd and cluster-rr need .*; ` +
+        `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${number} \u00b5s under accept but ${number} ms under reuseport.$`,
     ),
   )
   const trickle = lines.filter((line) => line.type === 'measurement' && line.shape === 'trickle')
@@ -198,22 +204,22 @@ t.test('a file that is none of ours is refused by line', async (t) => {
   const other = (changes: object) => because(good, JSON.stringify({ ...some, ...changes }))
   for (const [said, expected] of [
     [because(''), 'f.jsonl is empty: there are no results to draw'],
-    [because('# Notes'), 'f.jsonl, line 1 is cut short or no JSON'],
-    [because(good, JSON.stringify(some).slice(0, 200)), 'f.jsonl, line 2 is cut short or no JSON'],
+    [because('# Notes'), 'f.jsonl, line 1 is truncated or not JSON'],
+    [because(good, JSON.stringify(some).slice(0, 200)), 'f.jsonl, line 2 is truncated or not JSON'],
     [
       because(JSON.stringify(some)),
       'f.jsonl, line 1: the first line must be the run, not a measurement',
     ],
     [
       because(JSON.stringify({ type: 'run', format: 2, rounds: {} })),
-      'f.jsonl is of a later release of preforkd, which can draw it',
+      'f.jsonl was written by a later release of preforkd: use that release to draw it',
     ],
-    [because(good, good), 'f.jsonl, line 2: a second run; each has a file of its own'],
-    [because(good, '', good), 'f.jsonl, line 2 is cut short or no JSON'],
-    [because('[]'), /^f.jsonl, line 1 is no result of the lab: /],
-    [because('{"level":30,"msg":"ready"}'), /^f.jsonl, line 1 is no result of the lab: type: /],
-    [other({ strategy: 'magic' }), /^f.jsonl, line 2 is no result of the lab: strategy: /],
-    [other({ kids: 65 }), /line 2 is no result of the lab: kids: /],
+    [because(good, good), 'f.jsonl, line 2: a second run; each run needs its own file'],
+    [because(good, '', good), 'f.jsonl, line 2 is truncated or not JSON'],
+    [because('[]'), /^f.jsonl, line 1 is not a valid result: /],
+    [because('{"level":30,"msg":"ready"}'), /^f.jsonl, line 1 is not a valid result: type: /],
+    [other({ strategy: 'magic' }), /^f.jsonl, line 2 is not a valid result: strategy: /],
+    [other({ kids: 65 }), /line 2 is not a valid result: kids: /],
     [other({ connections: -1 }), /: connections: /],
     [other({ kidsAccepted: new Array(9).fill(1) }), /: kidsAccepted: /],
     [other({ histogram: [['1', 2]] }), /: histogram.0.0: /],
@@ -241,7 +247,7 @@ t.test(
     writeFileSync(join(into, 'file'), '')
     t.match(
       refusal(() => writeReport(join(into, 'file'), [run])),
-      /^cannot make the directory .*file: /,
+      /^cannot create the directory .*file: /,
     )
   },
 )

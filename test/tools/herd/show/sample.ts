@@ -156,7 +156,7 @@ export function sampleRun(rounds = 3): [RunLine, ...ResultLine[]] {
         for (const kids of shape === 'sweep' ? sweepKids : [8]) {
           const isTooMuch = shape === 'saturate' && name === 'queue'
           const client = { cpuUsPerConnection: 12, busy: 0.97, saturated: true }
-          const warnings = ['The client was the bottleneck: capacity is that of the client.']
+          const warnings = ['The client was the bottleneck, so this measures its capacity.']
           const changes = isTooMuch ? { client, warnings } : {}
           lines.push(measurement(name, shape, kids, round, changes))
         }

@@ -69,7 +69,7 @@ t.test('a running server: its kids, what they do, and its queue', async (t) => {
     offspring(pid).sort(),
   )
   t.match(lines[3], /^kids +2 /)
-  t.equal(lines[4], `queue 127.0.0.1:${port}: 1 wait`)
+  t.equal(lines[4], `queue 127.0.0.1:${port}: 1 waiting`)
   process.kill(pid, 'SIGCONT')
   const before = takeSample(pid)
   const switches = () => {
@@ -110,7 +110,7 @@ t.test('the signal ends it at once; the end of the server is said', async (t) =>
   const other = watch(pid, { seconds: 1000, write: (text) => texts.push(text), signal, beat: 20 })
   sleeper.kill('SIGKILL')
   await within(Promise.all([other, ended]), 'the end of both')
-  t.equal(texts.at(-1), `process ${pid} has ended\n`)
+  t.equal(texts.at(-1), `process ${pid} has exited\n`)
   t.notOk(isAlive(pid))
   await t.rejects(
     watch(pid, { seconds: 1, write: () => {}, signal }),
@@ -147,7 +147,7 @@ t.test(
       linesOf({ ...before, kids: [2, 4] }, after).map((line) => line.replaceAll(/ +/g, ' ')),
       [
         ...['parent 1 0 0 0 0', 'kid 2 20 2 1 2', 'kid 3 - - - -', 'kids 2 20 2 1 2'],
-        ...['queue [::1]:80: 7 wait', 'kids: 1 came, 1 went'],
+        ...['queue [::1]:80: 7 waiting', 'kids: 1 started, 1 exited'],
         'listeners of this machine overflowed 2 times, dropped 3',
       ],
     )
@@ -161,8 +161,8 @@ t.test('what cannot be seen is said', async (t) => {
     ),
     [
       'process 1 has no kids',
-      'this kernel keeps no schedstat: CPU and delay are not known',
-      'the descriptors of 2 processes (7 for one) cannot be read: run as their user or as root to see all queues',
+      'this kernel has no schedstat: CPU and delay are unknown',
+      'cannot read the descriptors of 2 processes (such as 7): run as their user or as root to see all queues',
     ],
   )
   t.strictSame(unseen(sample({})), [
@@ -196,10 +196,10 @@ t.test('what is no process, and what is no number', async (t) => {
     }
   }
   for (const [argv, sentence] of [
-    [['watch'], 'herd watch must be given the pid of a server'],
-    [['watch', 'x'], 'PID must be the number of a process, not "x"'],
-    [['watch', '0'], 'PID must be the number of a process, not "0"'],
-    [['watch', '4194305'], 'PID must be the number of a process, not "4194305"'],
+    [['watch'], 'herd watch requires the pid of a server'],
+    [['watch', 'x'], 'PID must be a process ID, not "x"'],
+    [['watch', '0'], 'PID must be a process ID, not "0"'],
+    [['watch', '4194305'], 'PID must be a process ID, not "4194305"'],
     [['watch', '4194304'], 'there is no process 4194304'],
     [['watch', '1', '2'], 'unexpected argument "2"'],
     [['watch', '1', '--seconds', '0'], '--seconds must be a whole number from 1 to 86400, not "0"'],
@@ -208,7 +208,7 @@ t.test('what is no process, and what is no number', async (t) => {
       '--seconds must be a whole number from 1 to 86400, not "1.5"',
     ],
     [['watch', '1', '--rounds', '1'], "unknown option '--rounds'"],
-    [['report'], 'herd report must be given the file of a run'],
+    [['report'], 'herd report requires a results file'],
     [['report', 'a', 'b'], 'unexpected argument "b"'],
     [['report', '/none/x.jsonl', '--out', '/none'], 'cannot read /none/x.jsonl: ENOENT'],
   ] as const) {

@@ -147,8 +147,10 @@ export class UnfinishedWork {
       .map(([, { remoteHost, remotePort }]) => placeOf(remoteHost, remotePort))
     const paths = this.#sockets.awaitedPaths.map((path) => `unix:${path}`)
     return [
-      ...(requests > 0 ? [{ what: 'files, names or new connections', count: requests }] : []),
-      ...[...answers, ...paths].map((peer) => one(`an answer of ${peer}`)),
+      ...(requests > 0
+        ? [{ what: 'file I/O, DNS lookups or new connections', count: requests }]
+        : []),
+      ...[...answers, ...paths].map((peer) => one(`a response from ${peer}`)),
     ]
   }
 }

@@ -29,7 +29,7 @@ export function drainPlot(cells: readonly Cell[], title: string): Plot {
   return linePlot({
     title,
     description:
-      'Connections answered against the time since the burst began, medians; bars are the range of the time to the last reply over all rounds.',
+      'Median number of connections answered over time since the start of the burst; bars show the range of the time to the last reply across rounds.',
     names: { x: 'milliseconds since the burst began', y: 'connections answered' },
     series,
     steps: true,

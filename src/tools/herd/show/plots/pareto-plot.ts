@@ -10,7 +10,7 @@ import { colourOf } from './theme.js'
 /** Draws the cells of one shape with one number of kids. */
 export function paretoPlot(cells: readonly Cell[], title: string): Plot {
   const description =
-    'CPU of kids and parent per connection against the latency that 1 % of connections exceed; crosses are the ranges of all rounds. The dashed line joins the strategies that no other beats in both.'
+    'CPU time of kids and parent per connection versus p99 latency; crosses show the range across rounds. The dashed line joins the strategies that no other beats on both.'
   const points = cells.flatMap((cell) => {
     const [cpu, p99] = [summaryOf(cell, metrics.cpu), summaryOf(cell, metrics.p99)]
     return cpu === null || p99 === null ? [] : [{ name: cell.strategy, cpu, p99 }]

@@ -28,7 +28,7 @@ export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
     title,
     description:
       'Latency by percentile, all rounds together; bars at 99 % are the range of the rounds.',
-    names: { x: 'part of the connections that were answered within', y: 'latency' },
+    names: { x: 'percentile of connections', y: 'latency' },
     series,
     apart: 4,
     x: partScale,

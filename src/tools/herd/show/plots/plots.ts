@@ -42,9 +42,9 @@ export function plotsOf(lines: readonly ResultLine[]): PlotGroup[] {
   const cells = cellsOf(lines)
   const groups: PlotGroup[] = [
     {
-      heading: 'Switches against kids',
+      heading: 'Context switches by number of kids',
       sentence:
-        'Each connection comes while all kids wait. A line that rises with the number of kids shows a herd: each further kid is woken for nothing. With a flat line, only the needed kids wake.',
+        'Each connection arrives while all kids are waiting. A line that rises with the number of kids shows a thundering herd: every additional kid is woken needlessly. A flat line means that only the kids that are needed wake up.',
       shapes: ['sweep'],
       plots: bySweep(cells),
     },
@@ -58,42 +58,42 @@ export function plotsOf(lines: readonly ResultLine[]): PlotGroup[] {
     {
       heading: 'Latency by percentile',
       sentence:
-        'The right side shows the slowest connections: read there how quickly 99 or 99.9 % of all connections were answered. The bars at 99 % are the range of the rounds. If two bars overlap, the difference may be chance.',
+        'The right side shows the slowest connections: the time within which 99 or 99.9 % of all connections were answered. The bars at 99 % show the range across rounds. If two bars overlap, the difference may be noise.',
       shapes: ['open', 'stall', 'trickle'],
       plots: byShape(cells, ['open', 'stall', 'trickle'], 'latency', percentilesPlot),
     },
     {
-      heading: 'Cost against the slowest',
+      heading: 'CPU cost versus tail latency',
       sentence:
-        'Cheap strategies are on the left, and quick ones are at the bottom. The dashed line joins the strategies that no other strategy beats in both. The crosses are the ranges of all rounds.',
+        'Cheap strategies are on the left, and fast ones are at the bottom. The dashed line joins the strategies that no other strategy beats on both. The crosses show the range across rounds.',
       shapes: ['open', 'stall'],
       plots: byShape(cells, ['open', 'stall'], 'cost', paretoPlot),
     },
     {
       heading: 'How a burst drains',
       sentence:
-        'One connection for each kid arrives, all at once. A steep line means quick answers. Where a line ends, the last client has its reply.',
+        'One connection per kid arrives at the same moment. A steep line means fast replies. A line ends when the last client has its reply.',
       shapes: ['burst'],
       plots: byShape(cells, ['burst'], 'drain', drainPlot),
     },
     {
       heading: 'Queue depth over time',
       sentence:
-        'The height is the number of connections that wait to be accepted; all rows of a plot have the same scale. Under stall, a queue that lasts 50 ms waits behind a busy kid while other kids are idle. Under saturate, a full row means that clients wait for the server, and an empty row that the server waits for clients. Connections that a server has accepted but does not serve yet are not included (cluster-rr has such connections).',
+        'The height is the number of connections waiting to be accepted; all rows of a plot use the same scale. Under stall, a queue that lasts 50 ms is stuck behind a busy kid while other kids are idle. Under saturate, a full row means that clients are waiting for the server, and an empty row means that the server is waiting for clients. Connections that have been accepted but are not being served yet are not included (cluster-rr has such connections).',
       shapes: queueShapes,
       plots: byShape(cells.filter(hasQueue), queueShapes, 'queue-depth', queuePlot),
     },
     {
       heading: 'Who gets the connections',
       sentence:
-        'Each bar is a kid, the busiest first. The dashed line is the share of each kid if all had the same. A few tall bars are not bad in themselves, because busy kids have warm caches. And an even spread does not mean that no connection waits, as the plots of stall show.',
+        'Each bar is a kid, the busiest first. The dashed line marks an equal share. A few tall bars are not a problem in themselves, because busy kids have warm caches. Nor does an even distribution mean that no connection waits, as the stall plots show.',
       shapes: ['trickle', 'open', 'saturate'],
       plots: byShape(cells, ['trickle', 'open', 'saturate'], 'shares', sharesPlot),
     },
     {
       heading: 'Lorenz curves',
       sentence:
-        'The part of the load that the less busy kids carry together. On the diagonal all kids have the same. The lower a line is, the fewer kids do most of the work.',
+        'The cumulative share of the load, starting with the least busy kids. The diagonal is an equal distribution. The lower the line, the more of the work is done by a few kids.',
       shapes: ['open'],
       plots: byShape(cells, ['open'], 'lorenz', lorenzPlot),
     },

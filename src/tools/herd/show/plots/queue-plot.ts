@@ -17,7 +17,7 @@ const row = { height: 46, tall: 32, left: 122, right: 322, top: 46 }
 export function queuePlot(cells: readonly Cell[], title: string): Plot {
   const round = ordinaryRound(cells)
   const description =
-    'Connections that wait to be accepted, over the time of one measurement. One row for each strategy, all from the same round and with the same scale.'
+    'Connections waiting to be accepted during one measurement. One row per strategy, all from the same round and on the same scale.'
   const rows = cells.flatMap((cell) => {
     const line = cell.rounds.find((line) => line.round === round && line.queueDepth.length > 0)
     return line === undefined ? [] : [{ cell, samples: thinned(line.queueDepth) }]
@@ -54,12 +54,12 @@ export function queuePlot(cells: readonly Cell[], title: string): Plot {
         { class: 'bar' },
       ),
       element('line', { class: 'axis', ...line, y1: base, y2: base }),
-      label(row.right + 8, base - 17, `most ${plain(most)}`, { class: 'small' }),
+      label(row.right + 8, base - 17, `max ${plain(most)}`, { class: 'small' }),
       label(row.right + 8, base - 3, longestByRound(cell), { class: 'small soft' }),
     )
   })
   const names = [
-    label(10, row.top - 8, 'connections that wait', { class: 'soft small' }),
+    label(10, row.top - 8, 'waiting connections', { class: 'soft small' }),
     label(
       (row.left + row.right) / 2,
       bottom + 32,

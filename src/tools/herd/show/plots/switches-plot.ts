@@ -29,7 +29,7 @@ export function switchesPlot(cells: readonly Cell[], title: string): Plot {
   return linePlot({
     title,
     description:
-      'Context switches of kids and parent per connection, against the number of kids that wait; bars are the range of all rounds.',
+      'Context switches of kids and parent per connection versus the number of waiting kids; bars show the range across rounds.',
     names: { x: 'kids', y: 'switches per connection' },
     series,
     dots: true,
