@@ -19,7 +19,7 @@ const prepare = (module: Module, from = path) => prepareHttp(module, from, httpL
 const app = (_: IncomingMessage, res: ServerResponse) => res.end('app')
 
 const wanted =
-  'wanted is a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
+  'must be a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 t.test('what is no app is named', async (t) => {
   for (const [found, name] of [
@@ -35,16 +35,16 @@ t.test('what is no app is named', async (t) => {
   ] as const) {
     await t.rejects(prepare({ default: found }), {
       name: 'KidError',
-      message: `the default export of handler ${path} is not an app: it is ${name}, and ${wanted}`,
+      message: `the default export of handler ${path} is not an app: it is ${name}, but ${wanted}`,
     })
   }
   // In code it is the caller who can wait; a module cannot, if it is CommonJS.
   t.throws(() => http(Promise.resolve(app)), {
-    message: `the app given to http() is not an app: it is a promise, which must be awaited first, and ${wanted}`,
+    message: `the app given to http() is not an app: it is a promise, which must be awaited first, but ${wanted}`,
   })
   await t.resolves(prepare({ default: Promise.resolve(app) }))
   t.throws(() => http(null), {
-    message: `the app given to http() is not an app: it is null, and ${wanted}`,
+    message: `the app given to http() is not an app: it is null, but ${wanted}`,
   })
   await t.rejects(prepare({ default: app, upgrade: 'yes' }), {
     message: `handler ${path} exports upgrade, but it is not a function: string`,

@@ -62,8 +62,8 @@ export const badRequests: readonly BadRequest[] = [
   bad('a hexadecimal length', '0x18:', /leading zero|does not begin/),
   bad('a length with a leading zero', '007:', /leading zero/),
   bad('two zeros', '00', /leading zero/),
-  bad('no comma', `${least.length}:${least};`, /no comma/),
-  bad('a length one too small', `${least.length - 1}:${least},`, /no comma/),
+  bad('no comma', `${least.length}:${least};`, /not end with a comma/),
+  bad('a length one too small', `${least.length - 1}:${least},`, /not end with a comma/),
   bad(
     'a length one too large',
     `${least.length + 1}:${least},,`,
