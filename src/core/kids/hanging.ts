@@ -103,9 +103,9 @@ function judge(step: Step, kid: Kid): void {
   const mayHang = patience.mayHang || (!canServe(kid) && !step.state.settings.hangGiven)
   if (stood >= patience.hang && !mayHang) {
     const leader = leaderOf(step.state, kid)
-    if (leader?.unit !== undefined) replaceUnit(step, leader, `kid ${kid.number} hangs`)
+    if (leader?.unit !== undefined) replaceUnit(step, leader, `kid ${kid.number} is blocked`)
     if (kid.unit === undefined) {
-      killKid(step, kid, 'hangs', `its event loop has not turned for ${Math.round(stood)} ms`)
+      killKid(step, kid, 'hangs', `its event loop was blocked for ${Math.round(stood)} ms`)
       return
     }
     // The workers would die with their primary, so they drain first.

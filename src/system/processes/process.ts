@@ -31,7 +31,7 @@ export function clearParentDeathSignal(): void {
  * @throws SystemError (EINVAL)
  */
 export function forbidDump(): void {
-  orUnable(binding.forbidDump(), 'forbidding dumps')
+  orUnable(binding.forbidDump(), 'disabling core dumps')
 }
 
 /**

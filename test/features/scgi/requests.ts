@@ -62,8 +62,8 @@ export const badRequests: readonly BadRequest[] = [
   bad('a hexadecimal length', '0x18:', /leading zero|does not begin/),
   bad('a length with a leading zero', '007:', /leading zero/),
   bad('two zeros', '00', /leading zero/),
-  bad('no comma', `${least.length}:${least};`, /no comma/),
-  bad('a length one too small', `${least.length - 1}:${least},`, /no comma/),
+  bad('no comma', `${least.length}:${least};`, /not end with a comma/),
+  bad('a length one too small', `${least.length - 1}:${least},`, /not end with a comma/),
   bad(
     'a length one too large',
     `${least.length + 1}:${least},,`,
@@ -95,9 +95,9 @@ export const badRequests: readonly BadRequest[] = [
     /too large/,
   ),
   badPairs('CONTENT_LENGTH of 20 digits', [['CONTENT_LENGTH', '9'.repeat(20)], version], undecimal),
-  badPairs('no SCGI', [length], /no header SCGI/),
-  badPairs('SCGI 2', [length, ['SCGI', '2']], /no header SCGI/),
-  badPairs('an empty SCGI', [length, ['SCGI', '']], /no header SCGI/),
+  badPairs('no SCGI', [length], /header SCGI is missing or not 1/),
+  badPairs('SCGI 2', [length, ['SCGI', '2']], /header SCGI is missing or not 1/),
+  badPairs('an empty SCGI', [length, ['SCGI', '']], /header SCGI is missing or not 1/),
   badPairs(
     'too many headers',
     [length, version, ...Array.from({ length: 255 }, (_, i) => [`H${i}`, ''] as const)],

@@ -16,7 +16,7 @@ export function pipesForPlaces(
   broke: (detail: string) => void,
 ) {
   return openRequestPipes(open, {
-    subject: 'a question for a listener',
+    subject: 'listen request',
     maxBytes: longestPlaceLine,
     parse: parsePlaceQuestion,
     handle: ask,

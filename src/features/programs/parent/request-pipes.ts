@@ -31,7 +31,7 @@ export function openRequestPipes<Request>(open: OpenPipe, handler: RequestHandle
   const onLine = (line: string) => {
     const request = handler.parse(line)
     if (request === undefined) {
-      refuse('has no form that is known')
+      refuse('is malformed')
       return
     }
     void handler.handle(request).then((reply) => {
