@@ -63,7 +63,7 @@ test('a program has the places that it opens, its arguments and its processes', 
       t.match((await new Client(address, request).outcome).text, answer, address)
     if (`${answer}`.includes('exported') && addresses === all)
       await run.logged(/^serves .* exports, because that does not call listen/)
-    t.notMatch(run.stderr, 'has failed')
+    t.notMatch(run.stderr, ' failed: ')
     await run.stop(t)
   }
 })

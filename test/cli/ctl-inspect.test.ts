@@ -60,7 +60,7 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
   let shown = ''
   await until(async () => {
     shown = await written(control, 'kids')
-    return shown.includes('hangs')
+    return shown.includes('blocked')
   }, 'the kid to hang')
   t.match(shown, /^ +1 .* blocked for \d+s /m)
   t.match(await written(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)

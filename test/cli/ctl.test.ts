@@ -54,7 +54,7 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   t.equal(await ctl(control, 'kid 99'), '1: there is no kid 99: it has exited, or never existed')
   t.match(await ctl(control, 'resize'), /^1: by must be 1/)
   t.match(await ctl(control, 'kid'), /^2: expected a kid number/)
-  t.match(await ctl(control, 'kids 3'), /^2: unexpected argument "3": ctl kids takes nothing/)
+  t.match(await ctl(control, 'kids 3'), /^2: unexpected argument "3": ctl kids takes no arguments/)
   t.match(await ctl(control, 'toString'), /^2: ctl has no command "toString"/)
 
   await t.rejects(control.get('/tomorrow?kid=1'), {

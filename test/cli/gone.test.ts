@@ -18,7 +18,7 @@ test('a server whose configuration and directory have gone says so and goes on',
   await server.said(/^no reload: /)
   server.signal('SIGUSR2')
   await server.said(/^upgrade failed: /)
-  t.strictSame(server.lines(/ has gone/), [
+  t.strictSame(server.lines(/ was removed/), [
     `no reload: configuration file ${file} was removed after the server started`,
     `upgrade failed: ${file} was removed after the server started; this parent keeps serving`,
   ])

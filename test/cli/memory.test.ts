@@ -45,7 +45,7 @@ test('a pool without maxKids stays within its memory, also in reloads, and loses
       results.set(result, (results.get(result) ?? 0) + 1)
     }
   })
-  await run.logged(/^memory allows no more than \d kids: of 700 MB /)
+  await run.logged(/^memory allows no more than \d kids: other processes use \d+ MB of 700 MB,/)
   for (const generation of [2, 3, 4]) {
     run.signal('SIGHUP')
     await run.logged(new RegExp(`^reloaded: generation ${generation} `))

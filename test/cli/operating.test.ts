@@ -139,7 +139,7 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
   t.equal(await check.end(t), 0)
   t.equal(check.stdout, 'configuration and handler are valid\n')
   const sentence =
-    /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: of \d+ MB of \d+ MB, and each kid may need \d+ MB$/
+    /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: other processes use \d+ MB of \d+ MB, and each kid may need \d+ MB$/
   const [fitting = '', ...heaps] = check.stderr.trimEnd().split('\n')
   t.match(fitting, process.platform === 'linux' ? sentence : /^$/)
   t.ok(heaps.every((line) => line.startsWith('the heaps of')))

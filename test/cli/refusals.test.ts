@@ -92,11 +92,11 @@ const noPrograms: Sentences = {
 
 const mistake: Sentences = {
   './mistake.mjs':
-    "./mistake.mjs has failed: TypeError: Cannot read properties of undefined (reading 'b'), at ./mistake.mjs:3",
+    "./mistake.mjs failed: TypeError: Cannot read properties of undefined (reading 'b'), at ./mistake.mjs:3",
 }
 
 const programs: Sentences = {
-  './late.cjs': './late.cjs has failed: Error: no base, at ./late.cjs:2',
+  './late.cjs': './late.cjs failed: Error: no base, at ./late.cjs:2',
   './ends.mjs':
     './ends.mjs exited without calling listen(), and exports neither an app nor a function',
   './package.mjs':
