@@ -19,8 +19,9 @@ void test('the values of the manifests fit together', async (t) => {
   if (flags.action !== 'serve') throw new Error('the deployment does not serve')
   const options = parseOptions(Object.fromEntries(flags.texts))
   t.equal(args.at(-1), 'server.js')
-  t.ok(options.stopDelay > 0, 'the pod keeps serving after SIGTERM')
-  t.ok(grace * 1000 > options.stopDelay + options.stopTimeout, 'a stop has its time')
+  const { stopDelay = 0, stopTimeout } = options
+  t.ok(stopDelay > 0, 'the pod keeps serving after SIGTERM')
+  t.ok(grace * 1000 > stopDelay + stopTimeout, 'a stop has its time')
   t.match(options, { listen: [{ port: ports[0].containerPort }] })
   t.match(options, { status: { port: ports[1].containerPort } })
   const [{ pods }] = manifestOf('HorizontalPodAutoscaler').spec.metrics

@@ -120,7 +120,7 @@ withServer(
       ['//stop', 'POST', 404, /there is no \/\/stop/],
       ['/kids/99', 'GET', 404, /there is no kid 99/],
       ['/kids/99/kill', 'POST', 404, /there is no kid 99/],
-      ['/stop', 'GET', 405, /with POST/],
+      ['/stop', 'GET', 405, /requires method POST/],
       ['/resize', 'POST', 400, /by must be 1 or \+1 or -1/],
       ['/resize?by=7', 'POST', 400, /not "7"/],
       ['/resume', 'POST', 409, /not parked, but running/],

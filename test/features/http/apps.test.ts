@@ -102,7 +102,7 @@ t.test('a Hono app needs its adapter beside it', async (t) => {
   const { default: hono } = await import(fixture('apps/hono.js'))
   await t.rejects(prepare({ default: hono }, '/nowhere/app.js'), {
     message:
-      /^the default export of handler \/nowhere\/app\.js has a fetch\(\), .* npm install @hono\/node-server$/,
+      /^the default export of handler \/nowhere\/app\.js has a fetch\(\) method, .* npm install @hono\/node-server$/,
   })
 })
 

@@ -37,10 +37,10 @@ t.test('bytes that are no frame are refused as soon as it can be seen', async (t
     return bad
   }
   for (const [bytes, refusal] of [
-    [with_(0, 255), 'a message of 4278190086 bytes, the limit is 8192'],
+    [with_(0, 255), 'a message of 4278190086 bytes, but the limit is 8192'],
     [with_(0, 0, 0, 0, 2), 'a type that is longer than its message'],
-    [with_(4, 0, 0, 0, 0), 'a question without a number'],
-    [with_(8, 0), 'a message with a number'],
+    [with_(4, 0, 0, 0, 0), 'a question without an ID'],
+    [with_(8, 0), 'a message with an ID'],
     [with_(8, 2), 'an answer with a type'],
     [with_(8, 9), 'a message of kind 9'],
     [with_(9, 9), 'data in unknown format 9'],
