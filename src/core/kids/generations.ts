@@ -70,7 +70,7 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
     if (durationMs > 0) replaceSoon(kid, 'reload')
     else if (stays(kid)) pool.firstKids--
   }
-  if (adopted.some(({ unit }) => unit !== undefined)) noteForking(step.state)
+  if (adopted.some(({ unit }) => unit !== undefined)) noteForking(step.state, generation)
   for (const kid of adopted) if (stays(kid) && kid.stage === 'up') takeOver(step, kid)
 }
 

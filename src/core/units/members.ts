@@ -32,9 +32,10 @@ export function isForking({ generations }: State): boolean {
   return generations.forking.includes(generations.current)
 }
 
-/** Records that the current generation forks. The one before may become current again. */
-export function noteForking({ generations, pool }: State): void {
+/** Records that a generation forks. The one before a reload may become current again. */
+export function noteForking({ generations, pool }: State, generation: number): void {
   const { forking, current, reload } = generations
-  generations.forking = [...forking.filter((generation) => generation === reload?.from), current]
-  pool.firstKids = 0
+  const isNeeded = (each: number) => each === current || each === reload?.from
+  generations.forking = [...new Set([...forking, generation])].filter(isNeeded)
+  if (generation === current) pool.firstKids = 0
 }

@@ -64,8 +64,8 @@ function beginUnit(
   primary.takesAtMost = never
   state.hasUnits = true
   step.census = undefined
+  if (!isGoing(primary)) noteForking(state, primary.generation)
   if (!stays(primary) || primary.generation !== state.generations.current) return unit
-  noteForking(state)
   for (const kid of state.kids.values()) {
     if (kid !== primary && stays(kid)) tellToLeave(step, kid, 'the program forks its own workers')
   }

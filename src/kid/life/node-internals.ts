@@ -52,7 +52,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of a program a kid', probe: () => Object.getOwnPropertyDescriptor(builtin('cluster'), 'settings')?.writable === true },
   { kind: 'patch', name: 'process.disconnect() of a worker, and send() of its child process', purpose: "closing a worker's servers, and freeing the slot of a socket that was sent" },
   { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the program does not see' },
-  { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(builtin('cluster').setupPrimary ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
+  { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(builtin('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
   { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (builtin('cluster').Worker)(), 'state') === 'none' },
   { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
 
