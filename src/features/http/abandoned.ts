@@ -1,6 +1,6 @@
 /** A request whose client has gone before the app has ended the response. Tells when the app no longer works for it. */
 
-import type { EventEmitter } from 'node:events'
+import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { isPromise } from '../../kid/kernel/handler/promise.js'
 
@@ -16,10 +16,17 @@ const ownListener = Symbol('preforkd.ownListener')
 
 /** A response, and what was noted when the app got it. With HTTP/2 it has a stream, to which apps listen as well. */
 type Noted = ServerResponse & {
-  readonly stream?: EventEmitter
+  readonly stream?: unknown
   [promiseFor]?: PromiseLike<unknown>
   [listenersBefore]?: number
   [ownListener]?: () => void
+}
+
+/** With HTTP/1 the name `stream` is the app's. Total.js has a method there. */
+function http2StreamOf(response: Noted): EventEmitter | undefined {
+  return response.req.httpVersionMajor === 2 && response.stream instanceof EventEmitter
+    ? response.stream
+    : undefined
 }
 
 /** Calls `then` when a response is over. The listener for that is not taken for one of the app. */
@@ -31,7 +38,9 @@ export function whenOver(response: Noted, then: () => void): void {
 /** How many listen for the end of a response, without ours. */
 export function countListeners(response: Noted): number {
   const ours = Number(response[ownListener] !== undefined)
-  return response.listenerCount('close') + (response.stream?.listenerCount('close') ?? 0) - ours
+  return (
+    response.listenerCount('close') + (http2StreamOf(response)?.listenerCount('close') ?? 0) - ours
+  )
 }
 
 /**
@@ -112,7 +121,7 @@ export class Abandoned {
 
 function listenersFor(response: Noted, event: string): unknown[] {
   const own = response.listeners(event)
-  return response.stream === undefined ? own : [...own, ...response.stream.listeners(event)]
+  return [...own, ...(http2StreamOf(response)?.listeners(event) ?? [])]
 }
 
 /** Whether the app listens for the end of its client. Who gets every end by the same function only writes a log. */

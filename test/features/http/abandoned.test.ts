@@ -4,7 +4,7 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { mock } from 'node:test'
 import { test } from 'tap'
-import { Abandoned, noteApp } from '../../../src/features/http/abandoned.js'
+import { Abandoned, countListeners, noteApp } from '../../../src/features/http/abandoned.js'
 
 function abandon(promise?: Promise<unknown>): Abandoned {
   const request = new IncomingMessage(new Socket())
@@ -33,4 +33,17 @@ test('who forgets a request has its slot for 30 s, and from then on for 0.5 s', 
   t.strictSame([second.isOver, again.isOver], [true, false], 'a promise is waited for as before')
   mock.timers.tick(29_500)
   t.ok(again.isOver)
+})
+
+test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 stream", async (t) => {
+  mock.timers.enable({ apis: ['setTimeout'] })
+  t.teardown(() => mock.timers.reset())
+  // Total.js adds such a method to every response.
+  for (const stream of [() => {}, 'name', new Socket().on('close', () => {})]) {
+    const response = new ServerResponse(new IncomingMessage(new Socket()))
+    Object.assign(response, { stream })
+    t.equal(countListeners(response), 0)
+    noteApp(response, 0, undefined)
+    t.doesNotThrow(() => new Abandoned(response, false))
+  }
 })
