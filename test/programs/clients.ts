@@ -1,5 +1,6 @@
 /** Clients for the programs that `npm run programs` tries: each asks once, and fails if it is not served. */
 
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -17,6 +18,7 @@ export type Protocol =
   | 'events'
   | 'ws'
   | 'socket.io'
+  | 'socket.io-session'
   | 'grpc'
   | 'smtp'
   | 'ftp'
@@ -122,6 +124,16 @@ const makers: Readonly<
       }
     },
   }),
+  'socket.io-session'(port, load) {
+    // One socket for all requests. It begins by polling, and has to reconnect by itself.
+    const auth = { name: randomUUID() }
+    const options = { auth, forceNew: true, ackTimeout: 2_000, retries: 30 }
+    const socket = load('socket.io-client')(`http://${host}:${port}`, options)
+    return {
+      ask: async () => check(await socket.emitWithAck('echo', 'served')),
+      end: () => socket.disconnect(),
+    }
+  },
   grpc(port, load) {
     const { Client, credentials } = load('@grpc/grpc-js')
     const client = new Client(`${host}:${port}`, credentials.createInsecure())

@@ -17,7 +17,7 @@ const users = 'users'
 const usage = `npm run programs [-- OPTIONS]
   --only NAME,NAME   these programs alone
   --list             the names
-  --reloads N        of each program, under load (default 2)
+  --reloads N        of each program, under load (default 2; 10 and an upgrade if it forks)
   --seconds N        for how long mixed users visit small pools (default 600)
 The packages are installed in a folder of their own, outside the project.
 `
@@ -26,7 +26,7 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string' },
     list: { type: 'boolean', default: false },
-    reloads: { type: 'string', default: '2' },
+    reloads: { type: 'string' },
     seconds: { type: 'string', default: '600' },
     help: { type: 'boolean', default: false },
   },
@@ -43,8 +43,8 @@ if (unknown !== undefined) {
   process.exit(2)
 }
 
-const reloads = Number(values.reloads)
-if (!(Number.isInteger(reloads) && reloads >= 0)) {
+const reloads = values.reloads === undefined ? undefined : Number(values.reloads)
+if (reloads !== undefined && !(Number.isInteger(reloads) && reloads >= 0)) {
   process.stderr.write(`programs: --reloads must be a whole number, not ${values.reloads}\n`)
   process.exit(2)
 }
@@ -77,9 +77,13 @@ for (const program of programs) {
     rows.push(`| ${name} | | skipped | |`)
     continue
   }
-  const { waits, wrong } = await tryProgram(program, folder, reloads)
+  const { sent, waits, wrong } = await tryProgram(
+    program,
+    folder,
+    reloads ?? (program.forks ? 10 : 2),
+  )
   const served = waits.length
-  const result = warning === undefined ? `${served} served` : 'named in a sentence'
+  const result = warning === undefined ? `${served} of ${sent} served` : 'named in a sentence'
   const wait = [0.5, 0.99, 1].map((part) => Math.round(percentile(waits, part))).join(' / ')
   console.log(`${wrong.length === 0 ? 'ok     ' : 'FAILED '} ${name}: ${result}`)
   for (const sentence of new Set(wrong)) console.log(`        ${sentence}`)

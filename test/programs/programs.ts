@@ -24,6 +24,12 @@ export interface Program {
   readonly prepare?: (folder: string) => unknown
   /** Only one kid can serve it, which is never up. preforkd says so in a line like this. */
   readonly warning?: RegExp
+  /** Warnings and errors in the log that the program itself causes. */
+  readonly expected?: readonly RegExp[]
+  /** It calls `cluster.fork()`. It gets more reloads, and then an upgrade. */
+  readonly forks?: boolean
+  /** Each generation must print text that matches, and that no other generation prints. */
+  readonly prints?: { readonly pattern: RegExp; readonly perClient?: boolean }
 }
 
 type Rest = Partial<Omit<Program, 'name' | 'file'>>
@@ -38,6 +44,16 @@ function own(file: string, packages: readonly string[] = [], rest: Rest = {}): P
 function command(name: string, file: string, args: readonly string[], rest: Rest = {}): Program {
   return { name, file: `node_modules/${file}`, packages: [name], protocol: 'http', args, ...rest }
 }
+
+/** A program of `tried` that calls `cluster.fork()`. */
+function forking(name: string, file: string, packages: string[], rest: Rest = {}): Program {
+  return { ...own(file, packages, { forks: true, ...rest }), name }
+}
+
+/** Its primary reports to its own launcher if it has `process.send`. */
+const unreceivedMessage = /^kid \d+ sends messages by process\.send /
+
+const jobRan = { pattern: /job ran under primary \d+/g }
 
 export const programs: readonly Program[] = [
   own('express.cjs', ['express'], { posts: true }),
@@ -97,7 +113,42 @@ export const programs: readonly Program[] = [
   own('zero.cjs'),
   own('two-ports.cjs', [], { ports: 2, posts: true }),
   own('two-hosts.cjs'),
-  own('cluster.cjs', [], { posts: true }),
+  own('cluster.cjs', [], { posts: true, forks: true }),
+  forking('egg', 'egg/start.js', ['egg'], { prints: jobRan, expected: [unreceivedMessage] }),
+  forking('total', 'total/index.js', ['total4'], {
+    // Total.js answers SIGTERM with exit code 1.
+    expected: [unreceivedMessage, /^kid \d+ ended with exit code 1$/],
+  }),
+  forking('poolifier', 'poolifier.cjs', ['poolifier']),
+  forking('cfork', 'cfork/primary.cjs', ['cfork'], {
+    posts: true,
+    prints: jobRan,
+    // cfork reports each disconnect, exit and fork on stderr.
+    expected: [/\[cfork:master:\d+\] (new )?worker:/],
+  }),
+  forking('graceful-cluster', 'graceful-cluster.cjs', ['graceful-cluster'], { posts: true }),
+  forking('throng', 'throng.cjs', ['throng'], { posts: true }),
+  forking('prom-client', 'prom-client.cjs', ['prom-client'], { ports: 2 }),
+  forking('rate-limiter', 'rate-limiter.cjs', ['rate-limiter-flexible']),
+  command(
+    'moleculer',
+    'moleculer/bin/moleculer-runner.js',
+    ['--instances', '2', 'tried/moleculer'],
+    {
+      packages: ['moleculer', 'moleculer-web'],
+      env: { LOGLEVEL: 'warn' },
+      forks: true,
+    },
+  ),
+  forking(
+    'sticky',
+    'sticky.cjs',
+    ['@socket.io/sticky', '@socket.io/cluster-adapter', 'socket.io', 'socket.io-client'],
+    {
+      protocol: 'socket.io-session',
+      prints: { pattern: /client \S+ connected under primary \d+/g, perClient: true },
+    },
+  ),
   own('udp.cjs'),
   own('thread.cjs', [], { warning: /by native code or in a thread/ }),
 ]

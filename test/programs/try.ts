@@ -6,15 +6,18 @@ import { Ledger } from '../clients/ledger.js'
 import type { Place } from '../clients/tcp.js'
 import { placeOf } from '../clients/tcp.js'
 import { wrongWithStop } from '../harness/at-the-end.js'
-import { freePort } from '../harness/places.js'
-import { pass, until } from '../harness/processes.js'
-import { command, Started } from '../harness/started.js'
+import { freePorts } from '../harness/places.js'
+import { isAlive, pass, until } from '../harness/processes.js'
+import { command, type Ready, Started } from '../harness/started.js'
 import { clientOf, type Protocol } from './clients.js'
 import type { Program } from './programs.js'
 
 /** At each port, and for each protocol: half of them keep their connection and half of them post, if they speak HTTP/1. */
 const clients = 4
-/** Those that keep their connection rest for up to so many milliseconds after each answer, so that some are idle at any time. */
+/**
+ * Those that keep their connection rest for up to so many milliseconds after each answer, so that
+ * some are idle at any time. With a program that forks, all clients do.
+ */
 const longestRest = 50
 /** How many answers there must be before each reload and after the last. */
 const answersBetween = 20
@@ -23,12 +26,46 @@ const patience = 60_000
 /** After more losses than these the clients give up. */
 const mostLosses = 5
 
+/** On a busy machine, a large program takes long enough for this warning. */
+const slowStart = /^kid \d+ is not up yet, because its program has not called listen\(\)$/
+
 /** What came of a program. */
 export interface Tried {
+  /** How many requests or connections the clients began. */
+  readonly sent: number
   /** How long, in milliseconds, each request or connection took that was served. */
   readonly waits: readonly number[]
   /** What was wrong, a sentence each. */
   readonly wrong: readonly string[]
+}
+
+/** A server whose signals go to its current parent, also after an upgrade. */
+class Server extends Started {
+  #newParentPid: number | undefined
+
+  override signal(name: NodeJS.Signals): void {
+    if (this.#newParentPid === undefined) super.signal(name)
+    else if (isAlive(this.#newParentPid)) process.kill(this.#newParentPid, name)
+  }
+
+  /** `count` is the number of this reload, from 1. @throws Error if it fails */
+  async reload(count: number): Promise<void> {
+    this.signal('SIGHUP')
+    const { msg } = await this.logged(/^(reloaded: generation|reload failed)/, count)
+    if (msg.startsWith('reload failed')) throw new Error(msg)
+  }
+
+  /** Settles when the old parent has exited. @throws Error if the upgrade fails */
+  async upgrade(): Promise<void> {
+    this.signal('SIGUSR2')
+    const { msg, pid } = (await this.logged(/^(ready: |upgrade failed)/, 2)) as Ready
+    if (msg.startsWith('upgrade failed')) throw new Error(msg)
+    this.#newParentPid = pid
+    await until(() => this.exit !== undefined, 'the old parent to exit', patience)
+    if (this.exit !== 0) throw new Error(`the old parent ended with ${this.exit}`)
+    // That was not the end of the server.
+    this.exit = undefined
+  }
 }
 
 export async function tryProgram(
@@ -39,9 +76,9 @@ export async function tryProgram(
   try {
     program.prepare?.(folder)
   } catch (error) {
-    return { waits: [], wrong: [`it cannot be prepared: ${(error as Error).message}`] }
+    return { sent: 0, waits: [], wrong: [`it cannot be prepared: ${(error as Error).message}`] }
   }
-  const port = await freePort()
+  const port = await freePorts(program.ports)
   const args = program.args.map((arg) => arg.replace('PORT', `${port}`))
   // Some packages use what is deprecated, and Node.js would say so for each process. Vite ends with its input, unless CI is set.
   // The package serve asks a registry for updates, and warns if it gets no answer.
@@ -49,10 +86,12 @@ export async function tryProgram(
     ...{ NODE_ENV: 'production', NODE_NO_WARNINGS: '1', CI: 'true' },
     NO_UPDATE_CHECK: '1',
   }
-  const flags = ['--no-config', '--kids', '2', '--ready-timeout', '60s']
+  // A program that forks decides the number of its workers.
+  const size = program.forks ? [] : ['--kids', '2']
+  const flags = ['--no-config', ...size, '--ready-timeout', '60s']
   const env = { ...process.env, ...quiet, ...program.env, PORT: `${port}` }
   const words = [process.execPath, command, ...flags, program.file, ...args]
-  const server = new Started(words, { cwd: folder, env, patience })
+  const server = new Server(words, { cwd: folder, env, patience })
   const ledger = new Ledger<Protocol>()
   const wrong: string[] = []
   try {
@@ -64,16 +103,17 @@ export async function tryProgram(
   for (const { told, took = 0, how } of ledger.unexplained)
     wrong.push(`a client of ${told} was lost after ${Math.round(took)} ms: ${how}`)
   // A server that cannot come up may complain as it likes.
-  wrong.push(...(await wrongWithStop(server, program.warning === undefined ? [] : [/^/])))
-  return { waits: ledger.waits, wrong }
+  const expected = program.warning === undefined ? [slowStart, ...(program.expected ?? [])] : [/^/]
+  wrong.push(...(await wrongWithStop(server, expected)))
+  return { sent: ledger.sent, waits: ledger.waits, wrong }
 }
 
-/** Serves clients while the server is reloaded. */
+/** Serves clients while the server is reloaded, and upgraded if the program forks. */
 async function serve(
-  { protocol, alsoSpeaks = [], ports = 1, posts = false }: Program,
+  { protocol, alsoSpeaks = [], ports = 1, posts = false, forks = false, prints }: Program,
   folder: string,
   reloads: number,
-  server: Started,
+  server: Server,
   ledger: Ledger<Protocol>,
 ): Promise<void> {
   await server.ready()
@@ -94,7 +134,7 @@ async function serve(
         entry.end('lost', (error as Error).message)
         if (ledger.unexplained.length > mostLosses) isOver = true
       }
-      if (keeps) await pass(Math.random() * longestRest)
+      if (keeps || forks) await pass(Math.random() * longestRest)
     }
     client.end()
   }
@@ -107,13 +147,26 @@ async function serve(
     const goal = ledger.sums.answered + answersBetween
     return until(() => isOver || ledger.sums.answered >= goal, 'more answers', patience)
   }
-  try {
-    for (let i = 0; i < reloads; i++) {
-      await moreAnswers()
-      server.signal('SIGHUP')
-      await server.logged(new RegExp(`^reloaded: generation ${i + 2}`))
-    }
+  let generations = 0
+  const checkNewGeneration = async () => {
+    generations++
     await moreAnswers()
+    if (prints === undefined) return
+    const { pattern, perClient } = prints
+    const goal = generations * (perClient ? clients : 1)
+    const printed = () => new Set(`${server.stdout}${server.stderr}`.match(pattern)).size
+    await until(() => printed() >= goal, `generation ${generations} to print ${pattern}`, patience)
+  }
+  try {
+    await checkNewGeneration()
+    for (let count = 1; count <= reloads; count++) {
+      await server.reload(count)
+      await checkNewGeneration()
+    }
+    if (forks) {
+      await server.upgrade()
+      await checkNewGeneration()
+    }
   } finally {
     isOver = true
     await Promise.all(all)

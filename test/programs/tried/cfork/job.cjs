@@ -1,0 +1,1 @@
+setInterval(() => console.log(`job ran under primary ${process.ppid}`), 1_000)

@@ -1,0 +1,5 @@
+exports.install = () => {
+  ROUTE('GET /', function () {
+    this.plain('served')
+  })
+}
