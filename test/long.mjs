@@ -10,6 +10,7 @@ export const long = [
   'test/tools/simulate/overload.test.ts',
   'test/process/newest-first.test.ts',
   // Programs that fork, through every way in which they are replaced.
+  'test/process/sent-connections.test.ts',
   'test/process/units.test.ts',
   'test/release/forking.test.ts',
   // Keeps all cores busy.

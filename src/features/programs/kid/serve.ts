@@ -107,6 +107,8 @@ export class App {
     if (isWorker) {
       shareFixedUdpPorts()
       this.#worker = new UnitWorker(own, inherited, () => this.#servers.all)
+      // Otherwise such a client would be taken for a server whose answer the program awaits.
+      this.#worker.onSentConnection((port) => this.#ports.add(port))
       return
     }
     this.#cluster = new ProgramCluster(role, {

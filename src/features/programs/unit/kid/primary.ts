@@ -90,8 +90,7 @@ export class UnitPrimary extends UnitMember {
     this.kid.beforeEndSignal = (hasHandler) => this.#endWorkers(hasHandler)
     process.on('exit', () => {
       // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
-      for (const [worker, { isOnline }] of this.#workers)
-        if (!isOnline) worker.kill('SIGKILL')
+      for (const [worker, { isOnline }] of this.#workers) if (!isOnline) worker.kill('SIGKILL')
     })
     this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
     this.reportServed(this.#isServed)

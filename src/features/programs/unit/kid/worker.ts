@@ -2,7 +2,7 @@
 
 import cluster, { type Address, type Worker } from 'node:cluster'
 import { once } from 'node:events'
-import { isIPv6, type Server } from 'node:net'
+import { isIPv6, type Server, Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { KidListener } from '../../../../kid/kernel/handler/handler.js'
 import { untilIdle } from '../../../../kid/life/asked-end.js'
@@ -67,6 +67,13 @@ export class UnitWorker extends UnitMember {
   /** The program has opened or closed a server. */
   onServersChanged(isServed: (listener: KidListener) => boolean): void {
     this.reportServed(isServed)
+  }
+
+  /** Calls `listener` with the local port of each TCP connection that the primary sends. */
+  onSentConnection(listener: (port: number) => void): void {
+    ;(cluster.worker as Worker).on('message', (_message, handle: unknown) => {
+      if (handle instanceof Socket && handle.localPort !== undefined) listener(handle.localPort)
+    })
   }
 
   /** Has the primary emit `listening`. Node.js does so only for servers that ask the primary. */
