@@ -18,6 +18,8 @@ export interface Program {
   readonly posts?: boolean
   /** Arguments of the program; `PORT` stands for its port. */
   readonly args: readonly string[]
+  /** Further flags of preforkd. */
+  readonly flags?: readonly string[]
   /** Further environment variables. */
   readonly env?: Readonly<Record<string, string>>
   /** Called once after the installation; gets the folder. */
@@ -114,7 +116,11 @@ export const programs: readonly Program[] = [
   own('two-ports.cjs', [], { ports: 2, posts: true }),
   own('two-hosts.cjs'),
   own('cluster.cjs', [], { posts: true, forks: true }),
-  forking('egg', 'egg/start.js', ['egg'], { prints: jobRan, expected: [unreceivedMessage] }),
+  forking('egg', 'egg/start.js', ['egg'], {
+    prints: jobRan,
+    // At SIGTERM the master ends its workers before the agent, whose schedule then finds none.
+    expected: [unreceivedMessage, /channel closed/, /^ +at /],
+  }),
   forking('total', 'total/index.js', ['total4'], {
     // Total.js answers SIGTERM with exit code 1.
     expected: [unreceivedMessage, /^kid \d+ ended with exit code 1$/],
@@ -146,6 +152,10 @@ export const programs: readonly Program[] = [
     ['@socket.io/sticky', '@socket.io/cluster-adapter', 'socket.io', 'socket.io-client'],
     {
       protocol: 'socket.io-session',
+      // Connections that a worker was sent are not drained. They stay open while it waits for the
+      // timers of their heartbeats, which is 25 s in each reload by default.
+      flags: ['--leave-timeout', '10s'],
+      expected: [/^the program must end although .* responses: (a timer|\d+ timers)$/],
       prints: { pattern: /client \S+ connected under primary \d+/g, perClient: true },
     },
   ),

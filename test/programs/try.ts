@@ -88,7 +88,7 @@ export async function tryProgram(
   }
   // A program that forks decides the number of its workers.
   const size = program.forks ? [] : ['--kids', '2']
-  const flags = ['--no-config', ...size, '--ready-timeout', '60s']
+  const flags = ['--no-config', ...size, '--ready-timeout', '60s', ...(program.flags ?? [])]
   const env = { ...process.env, ...quiet, ...program.env, PORT: `${port}` }
   const words = [process.execPath, command, ...flags, program.file, ...args]
   const server = new Server(words, { cwd: folder, env, patience })
