@@ -12,6 +12,7 @@ export const long = [
   // Programs that fork, through every way in which they are replaced.
   'test/process/sent-connections.test.ts',
   'test/process/units.test.ts',
+  'test/process/real-cluster.test.ts',
   'test/release/forking.test.ts',
   // Keeps all cores busy.
   'test/kid/kernel/loop/delays.test.ts',

@@ -168,6 +168,13 @@ t.test('a limit of one worker replaces the whole unit, once the next is up', asy
   t.same(scene.those('leaving'), [1, 2, 3])
 })
 
+t.test('maxAge starts one successor for the whole unit', async (t) => {
+  const scene = UnitScene.running({ maxAge: 60_000 })
+  t.same(kidsOf(scene.pass(59_000), 'spawn'), [])
+  t.same(kidsOf(scene.pass(30_000), 'spawn'), [4])
+  t.same(scene.those('leaving'), [])
+})
+
 t.test('a unit leaves only when the whole pool that replaces it is up', async (t) => {
   const scene = UnitScene.running()
   scene.reload()

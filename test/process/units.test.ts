@@ -145,8 +145,9 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   t.equal(from, '192.0.2.7')
   const accessLog = () => readFileSync(server.deploy.path('access.log'), 'utf8')
   await until(() => /^192\.0\.2\.7 .*GET \/first/.test(accessLog()), 'the access log')
-  const metrics = await bodyOf(server.deploy.path('control'), '/metrics')
-  t.match(metrics, /^preforkd_http_request_duration_seconds_count\S* 1$/m)
+  const metrics = () => bodyOf(server.deploy.path('control'), '/metrics')
+  const counted = /^preforkd_http_requests_total\{code="2xx"\} 1$/m
+  await until(async () => counted.test(await metrics()), 'the request to be counted')
   t.match(await server.ctl('kids'), new RegExp(`^ +[23] +${pid} `, 'm'))
 
   await server.ctl('stack', '1')
@@ -162,11 +163,12 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   t.same(server.run.lines(/Debugger/), [], 'the stack of the primary has opened no other inspector')
 })
 
-test('maxAge replaces the whole unit without losing a request', async (t) => {
-  const server = await ForkingServer.ready(t, {}, [...anyPort, '--max-age', '2s'])
+test('recycling one worker replaces the whole unit without losing a request', async (t) => {
+  const server = await ForkingServer.ready(t, {}, anyPort)
   await server.startTraffic()
   const primary = parentOf((await server.ask()).pid)
-  await server.run.logged(/^kid 1 leaves: maxAge/)
+  await server.ctl('recycle', '2')
+  await server.run.logged(/^kid 1 leaves: asked \(its worker kid 2\)/)
   await untilGone(primary)
   await server.stopTraffic()
   await server.run.stop(t)

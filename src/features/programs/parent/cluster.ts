@@ -91,6 +91,8 @@ export class Cluster implements Attached {
   #relay(kid: number, { type, forwarded, data }: Frame): boolean {
     const isToOne = type.startsWith(saidTo)
     if (!isToOne && type !== `${saidBy}${kid}`) return false
+    // A primary that has forked takes `process.send` for a supervisor's, and reports to it in vain.
+    if (this.#kid(kid)?.unit !== undefined) return true
     const frame = [forwarded as Buffer]
     const targets = isToOne
       ? this.#one(kid, Number(type.slice(saidTo.length)))
@@ -141,10 +143,9 @@ export class Cluster implements Attached {
 
   /**
    * A message for the primary. All others get it too, except for pm2's 'ready', which is meant for
-   * the process manager. A primary that has forked is in a cluster of its own.
+   * the process manager.
    */
   #all(kid: number, data: unknown): number[] {
-    if (this.#kid(kid)?.unit !== undefined) return []
     const primary = this.#primaryFor(kid)
     const isPlain = data !== 'ready'
     return [...this.#channels.keys()].filter(

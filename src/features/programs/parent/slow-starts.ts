@@ -17,7 +17,7 @@ export function nameSlowStarts(server: Preforker): Attached {
     look() {
       const { parent, log, options } = server
       if (parent === undefined || options.serves.kind !== 'app') return
-      for (const { number: kid, stage, since, workerOf } of parent.state.kids.values()) {
+      for (const { number: kid, stage, since, workerOf, unit } of parent.state.kids.values()) {
         if (stage !== 'pending' || performance.now() - since < usual || named.has(kid)) continue
         if (workerOf !== undefined) continue
         named.add(kid)
@@ -27,7 +27,11 @@ export function nameSlowStarts(server: Preforker): Attached {
           open.length === 0
             ? ''
             : `; it has opened ${open.join(', ')} by native code or in a thread, where no other kid can serve`
-        const text = `kid ${kid} is not up yet, because its program has not called listen()${alone}`
+        const why =
+          unit === undefined
+            ? `its program has not called listen()${alone}`
+            : 'the workers that it has forked do not all listen'
+        const text = `kid ${kid} is not up yet, because ${why}`
         log.warn({ kid }, text)
       }
     },
