@@ -52,9 +52,6 @@ function forking(name: string, file: string, packages: string[], rest: Rest = {}
   return { ...own(file, packages, { forks: true, ...rest }), name }
 }
 
-/** Its primary reports to its own launcher if it has `process.send`. */
-const unreceivedMessage = /^kid \d+ sends messages by process\.send /
-
 const jobRan = { pattern: /job ran under primary \d+/g }
 
 export const programs: readonly Program[] = [
@@ -119,11 +116,11 @@ export const programs: readonly Program[] = [
   forking('egg', 'egg/start.js', ['egg'], {
     prints: jobRan,
     // At SIGTERM the master ends its workers before the agent, whose schedule then finds none.
-    expected: [unreceivedMessage, /channel closed/, /^ +at /],
+    expected: [/channel closed/, /^ +at /],
   }),
   forking('total', 'total/index.js', ['total4'], {
-    // Total.js answers SIGTERM with exit code 1.
-    expected: [unreceivedMessage, /^kid \d+ ended with exit code 1$/],
+    // Its primary may call `process.send` before it forks, and answers SIGTERM with exit code 1.
+    expected: [/ by process\.send .*total:init/, /^kid \d+ ended with exit code 1$/],
   }),
   forking('poolifier', 'poolifier.cjs', ['poolifier']),
   forking('cfork', 'cfork/primary.cjs', ['cfork'], {
@@ -153,9 +150,12 @@ export const programs: readonly Program[] = [
     {
       protocol: 'socket.io-session',
       // Connections that a worker was sent are not drained. They stay open while it waits for the
-      // timers of their heartbeats, which is 25 s in each reload by default.
+      // timers of their heartbeats, which is 25 s in each reload by default. It serves them meanwhile,
+      // which looks like a computation on a busy machine.
       flags: ['--leave-timeout', '10s'],
-      expected: [/^the program must end although .* responses: (a timer|\d+ timers)$/],
+      expected: [
+        /^the program must end although .* responses: (a computation, )?(a timer|\d+ timers)$/,
+      ],
       prints: { pattern: /client \S+ connected under primary \d+/g, perClient: true },
     },
   ),
