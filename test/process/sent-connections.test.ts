@@ -1,4 +1,4 @@
-/** Connections that the primary of a forking program sends to its worker, as for sticky sessions. */
+/** Connections that a primary sends to its worker, as for sticky sessions. */
 
 import { once } from 'node:events'
 import { test } from 'tap'

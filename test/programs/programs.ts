@@ -150,8 +150,8 @@ export const programs: readonly Program[] = [
     {
       protocol: 'socket.io-session',
       // Connections that a worker was sent are not drained. They stay open while it waits for the
-      // timers of their heartbeats, which is 25 s in each reload by default. It serves them meanwhile,
-      // which looks like a computation on a busy machine.
+      // timers of their heartbeats, which is 25 s in each reload by default. It serves them
+      // meanwhile, which looks like a computation on a busy machine.
       flags: ['--leave-timeout', '10s'],
       expected: [
         /^the program must end although .* responses: (a computation, )?(a timer|\d+ timers)$/,
