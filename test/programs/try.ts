@@ -27,7 +27,8 @@ const patience = 60_000
 const mostLosses = 5
 
 /** On a busy machine, a large program takes long enough for this warning. */
-const slowStart = /^kid \d+ is not up yet, because [^;]*$/
+const slowStart =
+  /^kid \d+ is not up yet, because (its program has not called listen\(\)$|the workers)/
 
 /** What came of a program. */
 export interface Tried {
