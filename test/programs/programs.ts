@@ -18,12 +18,20 @@ export interface Program {
   readonly posts?: boolean
   /** Arguments of the program; `PORT` stands for its port. */
   readonly args: readonly string[]
+  /** Further flags of preforkd. */
+  readonly flags?: readonly string[]
   /** Further environment variables. */
   readonly env?: Readonly<Record<string, string>>
   /** Called once after the installation; gets the folder. */
   readonly prepare?: (folder: string) => unknown
   /** Only one kid can serve it, which is never up. preforkd says so in a line like this. */
   readonly warning?: RegExp
+  /** Warnings and errors in the log that the program itself causes. */
+  readonly expected?: readonly RegExp[]
+  /** It calls `cluster.fork()`. It gets more reloads, and then an upgrade. */
+  readonly forks?: boolean
+  /** Each generation must print text that matches, and that no other generation prints. */
+  readonly prints?: { readonly pattern: RegExp; readonly perClient?: boolean }
 }
 
 type Rest = Partial<Omit<Program, 'name' | 'file'>>
@@ -38,6 +46,13 @@ function own(file: string, packages: readonly string[] = [], rest: Rest = {}): P
 function command(name: string, file: string, args: readonly string[], rest: Rest = {}): Program {
   return { name, file: `node_modules/${file}`, packages: [name], protocol: 'http', args, ...rest }
 }
+
+/** A program of `tried` that calls `cluster.fork()`. */
+function forking(name: string, file: string, packages: string[], rest: Rest = {}): Program {
+  return { ...own(file, packages, { forks: true, ...rest }), name }
+}
+
+const jobRan = { pattern: /job ran under primary \d+/g }
 
 export const programs: readonly Program[] = [
   own('express.cjs', ['express'], { posts: true }),
@@ -97,7 +112,53 @@ export const programs: readonly Program[] = [
   own('zero.cjs'),
   own('two-ports.cjs', [], { ports: 2, posts: true }),
   own('two-hosts.cjs'),
-  own('cluster.cjs', [], { posts: true }),
+  own('cluster.cjs', [], { posts: true, forks: true }),
+  forking('egg', 'egg/start.js', ['egg'], {
+    prints: jobRan,
+    // At SIGTERM the master ends its workers before the agent, whose schedule then finds none.
+    expected: [/channel closed/, /^ +at /],
+  }),
+  forking('total', 'total/index.js', ['total4'], {
+    // Its primary may call `process.send` before it forks, and answers SIGTERM with exit code 1.
+    expected: [/ by process\.send .*total:init/, /^kid \d+ ended with exit code 1$/],
+  }),
+  forking('poolifier', 'poolifier.cjs', ['poolifier']),
+  forking('cfork', 'cfork/primary.cjs', ['cfork'], {
+    posts: true,
+    prints: jobRan,
+    // cfork reports each disconnect, exit and fork on stderr.
+    expected: [/\[cfork:master:\d+\] (new )?worker:/],
+  }),
+  forking('graceful-cluster', 'graceful-cluster.cjs', ['graceful-cluster'], { posts: true }),
+  forking('throng', 'throng.cjs', ['throng'], { posts: true }),
+  forking('prom-client', 'prom-client.cjs', ['prom-client'], { ports: 2 }),
+  forking('rate-limiter', 'rate-limiter.cjs', ['rate-limiter-flexible']),
+  command(
+    'moleculer',
+    'moleculer/bin/moleculer-runner.js',
+    ['--instances', '2', 'tried/moleculer'],
+    {
+      packages: ['moleculer', 'moleculer-web'],
+      env: { LOGLEVEL: 'warn' },
+      forks: true,
+    },
+  ),
+  forking(
+    'sticky',
+    'sticky.cjs',
+    ['@socket.io/sticky', '@socket.io/cluster-adapter', 'socket.io', 'socket.io-client'],
+    {
+      protocol: 'socket.io-session',
+      // Connections that a worker was sent are not drained. They stay open while it waits for the
+      // timers of their heartbeats, which is 25 s in each reload by default. It serves them
+      // meanwhile, which looks like a computation on a busy machine.
+      flags: ['--leave-timeout', '10s'],
+      expected: [
+        /^the program must end although .* responses: (a computation, )?(a timer|\d+ timers)$/,
+      ],
+      prints: { pattern: /client \S+ connected under primary \d+/g, perClient: true },
+    },
+  ),
   own('udp.cjs'),
   own('thread.cjs', [], { warning: /by native code or in a thread/ }),
 ]
