@@ -113,11 +113,7 @@ export const programs: readonly Program[] = [
   own('two-ports.cjs', [], { ports: 2, posts: true }),
   own('two-hosts.cjs'),
   own('cluster.cjs', [], { posts: true, forks: true }),
-  forking('egg', 'egg/start.js', ['egg'], {
-    prints: jobRan,
-    // At SIGTERM the master ends its workers before the agent, whose schedule then finds none.
-    expected: [/channel closed/, /^ +at /],
-  }),
+  forking('egg', 'egg/start.js', ['egg'], { prints: jobRan }),
   forking('total', 'total/index.js', ['total4'], {
     // Its primary may call `process.send` before it forks, and answers SIGTERM with exit code 1.
     expected: [/ by process\.send .*total:init/, /^kid \d+ ended with exit code 1$/],
