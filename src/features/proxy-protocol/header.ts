@@ -1,8 +1,8 @@
-/** The content of a PROXY header, and the possible results of parsing one. */
+/** Types for the content of a PROXY header and the result of parsing one. */
 
 /** One end of a proxied connection. */
 export interface Endpoint {
-  /** In the form of node:net: IPv6 in its shortest form. */
+  /** Formatted as in node:net, with IPv6 in its shortest form. */
   readonly address: string
   readonly port: number
 }
@@ -15,7 +15,7 @@ export type Proxied =
       readonly source: Endpoint
       readonly destination: Endpoint
     }
-  /** The client reached the proxy through a Unix socket, so node:net has no addresses to show. */
+  /** The client reached the proxy through a Unix socket, so there are no IP addresses. */
   | {
       readonly kind: 'unix'
       readonly family?: undefined
@@ -23,15 +23,15 @@ export type Proxied =
       readonly destination?: undefined
     }
   /**
-   * The proxy speaks for itself (a health check), or does not know the client. Then only the addresses from the kernel are
-   * known.
+   * The proxy opened the connection itself, as for a health check, or does not know the client. The
+   * socket keeps its real addresses.
    */
   | { readonly kind: 'unknown' }
 
 export type Parsed =
   /** The header is not complete yet. */
   | 'more'
-  /** These bytes are not a header. */
+  /** The bytes are not a valid header. */
   | { readonly error: string }
-  /** The header is complete and `length` bytes long. The bytes after it are the client's. */
+  /** The header is complete and `length` bytes long. Any further bytes are client data. */
   | { readonly length: number; readonly proxied: Proxied }

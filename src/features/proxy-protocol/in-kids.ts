@@ -1,4 +1,7 @@
-/** Headers of the PROXY protocol. A handler never sees a connection whose header is missing or wrong. */
+/**
+ * Reads PROXY protocol headers. A connection with a missing or invalid header never reaches the
+ * handler.
+ */
 
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'
@@ -11,7 +14,7 @@ export function attach({ inheritance }: OwnKid): KidFeature {
     receive: async (handler) => async (socket, kid) => {
       const outcome = await receiveProxyHeader(socket, trusted)
       if (outcome === 'ok') await handler(socket, kid)
-      // Any client can cause this, so it must not fill the log.
+      // Any client can cause this, so log it at debug level only.
       else kid.log.debug(outcome)
     },
   }

@@ -1,4 +1,4 @@
-/** Options for clients that come through a proxy. */
+/** Options for clients that connect through a proxy. */
 
 import { choice, type Kind, refuse } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'

@@ -1,4 +1,4 @@
-/** Takes the PROXY header off a connection before its handler begins. Used by kids if `trustedProxies` is set. */
+/** Reads the PROXY header from a socket before the handler runs (option `proxyProtocol`). */
 
 import { Socket } from 'node:net'
 import type { Proxied } from './header.js'
@@ -6,19 +6,19 @@ import { parseProxyHeader } from './parse.js'
 import { isTrusted, type Trusted } from './trusted-networks.js'
 
 /**
- * How long a proxy may take to send its header, in milliseconds. The specification asks for at least 3 s, since a packet
- * may have to be sent again.
+ * How long a proxy may take to send its header. The specification asks for at least 3 s, to allow
+ * for a retransmission.
  */
 export const headerTimeout = 5_000
 
 /**
- * Reads exactly the header from a fresh connection. The socket then shows the addresses from the header as its own
- * (`remoteAddress`, `remotePort`, `remoteFamily`, and the same with `local`). The rest of the bytes can be read as if the
- * header had never been there, by an HTTP parser too; `bytesRead` does not count the header.
+ * Consumes exactly the header of a new connection, and sets the socket's `remoteAddress`,
+ * `remotePort`, `remoteFamily` and their `local` counterparts from it. Readers, including the HTTP
+ * parser, never see the header, and `bytesRead` excludes it.
  *
- * Settles with `ok`, or with a sentence for the log on why the socket was destroyed: the peer is not trusted, its bytes are
- * no header, the header was not complete in time, or the connection has ended. Never rejects. The socket keeps a listener
- * for `error`.
+ * Resolves with `ok`, or with a log message that explains why the socket was destroyed: an
+ * untrusted peer, an invalid header, a timeout or an early close. Never rejects. Leaves an `error`
+ * listener on the socket.
  */
 export function receiveProxyHeader(
   socket: Socket,
@@ -26,13 +26,13 @@ export function receiveProxyHeader(
   timeout = headerTimeout,
 ): Promise<string> {
   const peer = socket.remoteAddress ?? 'a client'
-  // Keep this listener: the handler adds its own only a moment later.
+  // Never removed, because the handler adds its own listener only later.
   socket.on('error', () => {})
   return new Promise((resolve) => {
     const settle = (outcome: string) => {
       clearTimeout(timer)
       socket.off('readable', onReadable).off('end', onEnd).off('close', onEnd)
-      // A stream notices in the next tick that its listeners were removed. After that it is as new.
+      // A stream resets its flow state one tick after its `readable` listener is removed.
       process.nextTick(resolve, outcome)
     }
     const refuse = (why: string) => {
@@ -67,7 +67,7 @@ export function receiveProxyHeader(
   })
 }
 
-/** Has a connection show the addresses from its header. */
+/** Overrides a connection's address properties with those from its PROXY header. */
 export function tellAddresses(connection: object, proxied: Proxied): void {
   if (proxied.kind === 'unknown') return
   const { family, source, destination } = proxied
@@ -79,15 +79,15 @@ export function tellAddresses(connection: object, proxied: Proxied): void {
     localAddress: destination?.address,
     localPort: destination?.port,
   }
-  // These properties hide the getters of the class.
+  // Own properties shadow the getters on the prototype.
   for (const [name, value] of Object.entries(told)) {
     Object.defineProperty(connection, name, { value, configurable: true })
   }
 }
 
 /**
- * Makes `bytesRead` count only the client's bytes. A limit on the client's silence, for instance, must not count the
- * header.
+ * Subtracts the header from `bytesRead`, so that limits such as firstByteTimeout count only client
+ * data.
  */
 function hideBytes(socket: Socket, length: number): void {
   const get = () => (Reflect.get(Socket.prototype, 'bytesRead', socket) as number) - length

@@ -1,22 +1,23 @@
-/** Decides whose PROXY headers count. Read from the option `trustedProxies`, and used for every connection. */
+/** Parses the option `trustedProxies`, and checks each connection's peer against it. */
 
 import { BlockList, isIP, isIPv4 } from 'node:net'
 import { UsageError } from '../../errors.js'
 
-/** Peers that may name their client. */
+/** The peers that may supply a client address. */
 export interface Trusted {
   readonly addresses: BlockList
   /** Whether peers of Unix sockets are trusted. */
   readonly unix: boolean
 }
 
-/** Describes the entries in error messages. */
+/** The valid entries, for error messages. */
 const expected = 'addresses, networks such as 10.0.0.0/8, loopback or unix'
 
 /**
- * Parses entries: an address (`10.0.0.1`, `::1`), a network (`10.0.0.0/8`), `unix` (peers of Unix sockets) or `loopback`
- * (127.0.0.0/8, ::1 and unix). An IPv4 address also matches its form within IPv6.
- * @throws UsageError for the first wrong entry; `called` names the option in its sentence
+ * Parses a list of addresses (`10.0.0.1`, `::1`), networks (`10.0.0.0/8`), `unix` (peers of Unix
+ * sockets) and `loopback` (127.0.0.0/8, ::1 and unix). An IPv4 entry also matches its IPv4-mapped
+ * IPv6 form.
+ * @throws UsageError for the first invalid entry, naming `optionName`
  */
 export function parseTrusted(entries: readonly string[], called = 'trustedProxies'): Trusted {
   const addresses = new BlockList()
@@ -34,7 +35,7 @@ export function parseTrusted(entries: readonly string[], called = 'trustedProxie
 
 function addNetwork(addresses: BlockList, entry: string, called: string): void {
   const [address = '', given, ...rest] = entry.split('/')
-  // A zone (fe80::1%eth0) has no meaning for another machine, and BlockList ignores it.
+  // A zone (fe80::1%eth0) means nothing on another machine, and BlockList would ignore it.
   if (isIP(address) === 0 || address.includes('%') || rest.length > 0) refuse(entry, called)
   const [family, bits] = isIPv4(address) ? (['ipv4', 32] as const) : (['ipv6', 128] as const)
   const length = given ?? `${bits}`
@@ -48,17 +49,17 @@ function refuse(entry: string, called: string): never {
   )
 }
 
-/** What the kernel reports of a connection, as in a `net.Socket`. */
+/** The real addresses of a connection, as on a `net.Socket`. */
 interface Addresses {
   readonly remoteAddress?: string | undefined
   readonly localAddress?: string | undefined
 }
 
-/** Whether a connection comes from a trusted peer, by the address that the kernel reports. */
+/** Whether the connection's real peer is trusted. */
 export function isTrusted(trusted: Trusted, { remoteAddress, localAddress }: Addresses): boolean {
   if (remoteAddress !== undefined) {
     return trusted.addresses.check(remoteAddress, isIPv4(remoteAddress) ? 'ipv4' : 'ipv6')
   }
-  // If a peer has reset its TCP connection, only the peer's address is missing. A Unix socket has no addresses at all.
+  // After a TCP reset only the remote address is missing. A Unix socket has neither address.
   return localAddress === undefined && trusted.unix
 }

@@ -1,14 +1,16 @@
-/** The first version of the PROXY header, a line of text; used by `parse.ts` only. */
+/** Parses version 1 of the PROXY header, a line of text. Used only by `parse.ts`. */
 
 import { isIPv4, isIPv6, SocketAddress } from 'node:net'
 import type { Endpoint, Parsed } from './header.js'
 
-/** The longest line with its CRLF, in bytes, as the specification says. */
+/** The limit in the specification, including the CRLF. */
 const longestLine = 107
 
 const beginnings = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
 
-/** Returns undefined if `bytes` cannot become such a line: they do not agree with `PROXY `. */
+/**
+ * Parses version 1, a line of text. Returns undefined if `bytes` cannot be the start of `PROXY `.
+ */
 export function parseVersion1(bytes: Buffer): Parsed | undefined {
   const text = bytes.toString('latin1', 0, longestLine)
   if (!'PROXY '.startsWith(text.slice(0, 6))) return undefined
@@ -19,7 +21,7 @@ export function parseVersion1(bytes: Buffer): Parsed | undefined {
   const rest = text.slice(beginning.length, end === -1 ? undefined : end)
   const length = end + 2
   if (beginning === 'PROXY UNKNOWN') {
-    // A space comes before the text that the specification says to ignore.
+    // The specification says to ignore the rest of the line, but a space must come first.
     if (!/^( |\r?$)/.test(rest)) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
     return end === -1 ? unfinished(text) : { length, proxied: { kind: 'unknown' } }
   }
@@ -33,7 +35,7 @@ function unfinished(text: string): Parsed {
 }
 
 function parseAddresses(text: string, family: 'IPv4' | 'IPv6', length: number): Parsed {
-  // A space too many makes an empty field, so there are too many fields.
+  // An extra space yields an empty field, and so too many fields.
   const [from = '', to = '', fromPort = '', toPort = '', ...others] = text.split(' ')
   if (others.length > 0) return { error: 'more than two addresses and two ports' }
   const source = endpoint(from, fromPort, family)
@@ -43,11 +45,11 @@ function parseAddresses(text: string, family: 'IPv4' | 'IPv6', length: number): 
   return { length, proxied: { kind: 'tcp', family, source, destination } }
 }
 
-/** Returns the address and port, or what is wrong with them. */
+/** Returns the address and port, or an error message. */
 function endpoint(address: string, port: string, family: 'IPv4' | 'IPv6'): Endpoint | string {
   if (!(family === 'IPv4' ? isIPv4 : isIPv6)(address)) return `an invalid ${family} address`
   if (!/^(0|[1-9]\d{0,4})$/.test(port) || Number(port) > 65_535) return 'an invalid port'
   if (family === 'IPv4') return { address, port: Number(port) }
-  // An IPv6 address can be written in many ways. Use that of node:net, so that programs can compare addresses.
+  // Normalize the IPv6 address as node:net does, so that programs can compare addresses.
   return { address: new SocketAddress({ address, family: 'ipv6' }).address, port: Number(port) }
 }

@@ -1,4 +1,4 @@
-/** The second version of the PROXY header, in binary; used by `parse.ts` only. */
+/** Parses version 2 of the PROXY header, which is binary. Used only by `parse.ts`. */
 
 import { SocketAddress } from 'node:net'
 import { crc32c } from './crc32c.js'
@@ -6,30 +6,33 @@ import type { Parsed, Proxied } from './header.js'
 
 const signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1')
 
-/** The bytes of signature, version and command, family and transport, and length of the rest. */
+/**
+ * The fixed part: signature, version and command, family and transport, and the length of the rest.
+ */
 const fixedBytes = 16
 
 /**
- * The longest header, in bytes. The specification sets no limit, but wants headers to fit a packet of 536; nginx takes
- * 4096.
+ * The specification sets no limit, but recommends fitting a 536-byte segment. nginx accepts 4096.
  */
 export const longestHeader = 4096
 
-/** The commands: the proxy speaks for itself, or for a client. */
+/** LOCAL is a connection of the proxy itself; PROXY is one on behalf of a client. */
 const local = 0
 const proxied = 1
 
-/** How many bytes both ends take together, by family. */
+/** The size of the address block, by family. */
 const addressBytes = [0, 12, 36, 216] as const
 
-/** The combinations of family and transport that a stream can have. */
+/** The family and transport bytes of stream sockets. */
 const tcp4 = 0x11
 const tcp6 = 0x21
 const unixStream = 0x31
 
 const crcType = 0x03
 
-/** Returns undefined if `header` cannot become such a header: it does not agree with the signature. */
+/**
+ * Parses version 2, which is binary. Returns undefined if `header` does not match the signature.
+ */
 export function parseVersion2(header: Buffer): Parsed | undefined {
   const beginning = header.subarray(0, signature.length)
   if (!signature.subarray(0, beginning.length).equals(beginning)) return undefined
@@ -39,7 +42,7 @@ export function parseVersion2(header: Buffer): Parsed | undefined {
   const command = versionAndCommand & 15
   if (command > proxied) return { error: `unknown command ${command}` }
   if (familyAndTransport === undefined) return 'more'
-  // If the proxy speaks for itself, the family must be ignored, whatever it is.
+  // With the LOCAL command the family must be ignored.
   const isLocal = command === local
   const family = familyAndTransport >> 4
   const transport = familyAndTransport & 15
@@ -63,7 +66,7 @@ export function parseVersion2(header: Buffer): Parsed | undefined {
 function proxiedIn(block: Buffer, familyAndTransport: number): Proxied {
   if (familyAndTransport === tcp4) return between(block, 'IPv4', 4)
   if (familyAndTransport === tcp6) return between(block, 'IPv6', 16)
-  // A datagram's addresses say nothing about a stream.
+  // The addresses of a datagram protocol do not apply to a stream.
   return { kind: familyAndTransport === unixStream ? 'unix' : 'unknown' }
 }
 
@@ -82,8 +85,8 @@ function addressIn(bytes: Buffer): string {
 }
 
 /**
- * Checks the extras after the addresses, up to the end of the header. Each has a type, a length and a value. Only the
- * checksum is used, if there is one. Returns what is wrong.
+ * Validates the TLVs that follow the addresses. Only the CRC32C is used. Returns an error message
+ * or undefined.
  */
 function checkExtras(header: Buffer, start: number): string | undefined {
   let checksumAt: number | undefined
@@ -103,7 +106,7 @@ function checkExtras(header: Buffer, start: number): string | undefined {
   return checksumMatches(header, checksumAt) ? undefined : 'a wrong checksum'
 }
 
-/** The checksum covers the whole header, with zeros in place of the checksum itself. */
+/** The checksum covers the whole header, with its own field zeroed. */
 function checksumMatches(header: Buffer, at: number): boolean {
   const zeroed = Buffer.from(header).fill(0, at, at + 4)
   return crc32c(zeroed) === header.readUInt32BE(at)
