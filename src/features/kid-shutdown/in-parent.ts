@@ -1,4 +1,6 @@
-/** Kids that stop the whole server, by a line or by their exit code, if they may. */
+/**
+ * Lets kids stop the whole server, by a protocol line or by their exit code, if that is permitted.
+ */
 
 import type { KidNumber } from '../../core/numbers.js'
 import { exitCodes, KidStopError } from '../../errors.js'
@@ -7,8 +9,8 @@ import { attachToServers } from '../../parent/server/preforker.js'
 import { identityOf } from '../../system/processes/identity.js'
 
 /**
- * Whether kids may stop the server. If they have fewer rights than the parent, they may not, unless `kidShutdown` allows
- * it.
+ * By default, kids may stop the server unless they run with fewer privileges than the parent.
+ * `kidShutdown` overrides that.
  */
 function kidsMayStop(options: Options): boolean {
   const { kidShutdown } = options
@@ -16,10 +18,10 @@ function kidsMayStop(options: Options): boolean {
 }
 
 attachToServers((server) => {
-  /** What each kid has asked for so far. */
+  /** The `graceful` values that each kid has requested so far. */
   const asked = new Map<KidNumber, boolean[]>()
   return {
-    /** A kid asks by a line. If it repeats that, only the first time counts and is logged. */
+    /** Handles a kid's shutdown request. Repeated requests are ignored and not logged. */
     hear(news) {
       if (news.type !== 'shutdownAsked') return
       const { kid, graceful } = news
@@ -32,14 +34,14 @@ attachToServers((server) => {
         return
       }
       server.log.info({ kid }, asks)
-      // Later, not within the step that asks for it.
+      // Deferred, to avoid re-entering the state machine from the step that reported the request.
       setImmediate(() => void server.stop({ graceful }).catch(() => {}))
     },
-    /** The exit code of a kid may say that another kid would fail in the same way. */
+    /** Exit code 125 means that any other kid would fail in the same way. */
     ended(kid, { code }) {
       asked.delete(kid)
       if (code !== exitCodes.doNotRestart) return
-      // Until a kid is up, no client can have influenced it. So its exit code is the handler's own.
+      // No client can have influenced a kid that was never up, so its exit code can be trusted.
       const wasUp = server.parent?.state.kids.get(kid)?.slots !== 0
       if (wasUp && !kidsMayStop(server.options)) return
       const why = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`

@@ -1,4 +1,4 @@
-/** The option for kids that stop the server. */
+/** The `kidShutdown` option: whether kids may stop the server. */
 
 import { choice } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
