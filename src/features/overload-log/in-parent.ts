@@ -1,4 +1,4 @@
-/** Tells people of overload. */
+/** Logs the start and the end of overload episodes. */
 
 import { performance } from 'node:perf_hooks'
 import type { HeldConnection, ToldEffect } from '../../core/events.js'
@@ -12,26 +12,26 @@ import { Timings } from '../timings/in-parent.js'
 import { givingUpLine, overloadLine, overloadOverLine } from './overload-lines.js'
 import { type Spell, spellAfter } from './spell.js'
 
-/** How many different texts are counted. Clients choose them. */
+/** The most distinct request names to count. They are bounded because clients choose them. */
 const mostTexts = 1_000
 
 export class Overloads implements Attached {
   readonly #server: Preforker
   #spell: Spell | undefined
-  /** What was counted when the spell began. */
+  /** The counters at the start of the episode. */
   #before = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
-  /** Whether the log has said in this spell that clients are giving up. */
+  /** Whether this episode has already logged that clients are giving up. */
   #hasLoggedGivingUp = false
-  /** The oldest connections when connections were last seen to wait. */
+  /** The oldest held connections, as of the last time that connections were waiting. */
   #oldest: readonly HeldConnection[] = []
-  /** How often kids were seen at what they do, while connections waited. */
+  /** How often each request name was sampled in the kids while connections were waiting. */
   readonly #seen = new Map<string, number>()
 
   constructor(server: Preforker) {
     this.#server = server
   }
 
-  /** The overload that the log has told of; undefined if there is none. */
+  /** The current episode if it has been logged, or else undefined. */
   get told(): Spell | undefined {
     return this.#spell?.isTold ? this.#spell : undefined
   }
@@ -73,7 +73,7 @@ export class Overloads implements Attached {
     if (this.#spell === undefined && before?.isTold) this.#sumUp(before)
   }
 
-  /** The server has stopped. */
+  /** Logs the summary of an open episode when the server stops. */
   close(): void {
     const { parent } = this.#server
     if (parent === undefined) return
@@ -88,7 +88,7 @@ export class Overloads implements Attached {
       const { tasks = [] } = parent.doing(number)
       const texts = tasks.map(({ text }) => escapeUnseen(text))
       for (const text of texts.length > 0 ? texts : holds.map(({ label }) => label)) {
-        // The same page is asked for with many queries.
+        // Ignore the query string, so that requests for one page count together.
         const [name = ''] = text.split('?', 1)
         const count = this.#seen.get(name)
         if (name !== '' && (count !== undefined || this.#seen.size < mostTexts))

@@ -1,10 +1,10 @@
-/** The lines of the log about overload: what it begins with, and what it was when it is over. Pure. */
+/** Formats the log lines for the start of an overload and for its summary. Pure. */
 
 import type { HeldConnection } from '../../core/events.js'
 import type { LogLine } from '../../parent/news/log-lines.js'
 import { longer, percentile } from '../timings/histogram.js'
 
-/** Says that an overload begins, and which connections have been held for longest. */
+/** The line for the start of an overload, with the connections that have been held the longest. */
 export function overloadLine(held: readonly HeldConnection[]): LogLine {
   const oldest = held.map(({ kid, age, label }) => ({ kid, age: Math.round(age), label }))
   const [first] = oldest
@@ -15,32 +15,32 @@ export function overloadLine(held: readonly HeldConnection[]): LogLine {
   return ['warn', { oldest }, text]
 }
 
-/** Says, once in an overload, that it has become so bad that requests are reordered. */
+/** Logged once per overload, when kids start to serve the newest requests first. */
 export const givingUpLine: LogLine = [
   'warn',
   {},
   'overload goes on: clients are giving up, so the newest requests are served first',
 ]
 
-/** What an overload was. */
+/** The summary of a finished overload. */
 export interface PastOverload {
-  /** In milliseconds. */
+  /** The duration in milliseconds. */
   readonly lasted: number
-  /** How many connections and requests have waited how long, by the classes of durations. */
+  /** A histogram of the waiting times of connections and requests. */
   readonly waits: readonly number[]
-  /** How often kids were seen at what they did for their clients. */
+  /** How often each request name was sampled in the kids. */
   readonly seen: ReadonlyMap<string, number>
-  /** How many requests were abandoned by their clients. */
+  /** How many requests their clients abandoned. */
   readonly gaveUp?: number
 }
 
-/** A shorter time in the backlog, in milliseconds, is that of every connection. */
+/** Shorter times in the backlog are normal and do not count as waiting. */
 const leastWait = 10
-/** How much of what kids did is named: so many at most, and none that was less than this part. */
+/** The summary names at most this many requests, each with at least this share of the samples. */
 const mostNamed = 3
 const leastShare = 0.1
 
-/** Sums up an overload that is over. */
+/** The line that summarizes a finished overload. */
 export function overloadOverLine({ lasted, waits, seen, gaveUp = 0 }: PastOverload): LogLine {
   const ofThem = longer(waits, leastWait)
   const waited = sum(ofThem)

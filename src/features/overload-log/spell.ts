@@ -1,33 +1,45 @@
-/** Overload as people are told of it. One that is short and alone is no news, and several in a row are one spell. Pure. */
+/**
+ * Groups overloads into episodes for the log. A single short overload is not logged, and several in
+ * a row form one episode. Pure.
+ */
 
-/** An overload that lasts for so many milliseconds is told. */
+/** An overload that lasts this long is logged. */
 const lasting = 1_000
-/** One that comes back within so many milliseconds is told, too. After so many without any, the spell is over. */
+/**
+ * An overload that recurs within this time is logged too. After this long without one, the episode
+ * is over.
+ */
 const quiet = 10_000
 
 export interface Spell {
-  /** When connections began to wait, and when they were last seen to. In milliseconds. */
+  /** When connections began to wait, and when they were last seen waiting, in milliseconds. */
   readonly since: number
   readonly last: number
   readonly isTold: boolean
 }
 
-/** What is known of overload at one moment. */
+/** The overload state at one moment. */
 interface OverloadSeen {
-  /** The overload that the core reports: when it began, and when connections were last seen to wait. Undefined if there is none. */
+  /**
+   * The core's current overload: when it began, and when connections were last seen waiting.
+   * Undefined if there is none.
+   */
   readonly reported: { readonly since: number; readonly last: number } | undefined
-  /** Whether clients were turned away since the spell began, or are giving up. They have noticed, however short it was. */
+  /**
+   * Whether clients were shed during the episode or are giving up. Then it is logged, however short
+   * it was.
+   */
   readonly sheds: boolean
 }
 
-/** The spell after a look, in place of the one before. Undefined if there is none, or if it is over. */
+/** Advances the episode by one sample. Returns undefined if there is none, or if it is over. */
 export function spellAfter(
   spell: Spell | undefined,
   { reported, sheds }: OverloadSeen,
   now: number,
 ): Spell | undefined {
   const before = spell ?? (reported && { ...reported, isTold: false })
-  // If nobody has looked for long, the next look begins a new spell.
+  // After a long gap between samples, end this episode. The next sample starts a new one.
   if (before === undefined || (reported?.since ?? now) - before.last >= quiet) return undefined
   const { since, last } = reported ?? before
   const isBack = since > before.last
