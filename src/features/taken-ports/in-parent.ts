@@ -1,10 +1,16 @@
-/** Names the server of preforkd that has a port already. Asked when a listener cannot be opened, because that takes some time. */
+/**
+ * Identifies the preforkd server that already holds a port. The search is slow, so it runs only
+ * after a listen has failed.
+ */
 
 import { namesIn, openFilesOf, readOrEmpty } from '../../system/processes/proc.js'
 import { whoKnowHolders } from '../../system/sockets/listen-failure.js'
 import { parseListeners } from './tcp-listeners.js'
 
-/** The pid of a parent of preforkd that listens at a port; undefined if there is none, or if the system does not tell. */
+/**
+ * The pid of the preforkd parent that listens on `port`; undefined if there is none or /proc is
+ * unavailable.
+ */
 function preforkdAt(port: number): number | undefined {
   const sockets = socketsAt(port)
   if (sockets.size === 0) return undefined
@@ -17,7 +23,7 @@ function preforkdAt(port: number): number | undefined {
   return found === undefined ? undefined : Number(found)
 }
 
-/** What descriptors of listeners at this port refer to. */
+/** The /proc/PID/fd link targets of all listeners on `port`. */
 function socketsAt(port: number): ReadonlySet<string> {
   const tables = ['tcp', 'tcp6'].map((file) => readOrEmpty(`/proc/self/net/${file}`))
   const listeners = tables.flatMap(parseListeners)

@@ -1,24 +1,23 @@
-/** Reads the TCP listeners of a network namespace from /proc, and how many connections wait at each. */
+/** Parses the TCP listeners of a network namespace from /proc, with the length of each backlog. */
 
-/** A listener. */
 export interface TcpListener {
   readonly inode: number
-  /** In our form: `127.0.0.1:8000`, `[::1]:8000`. */
+  /** In preforkd's notation: `127.0.0.1:8000`, `[::1]:8000`. */
   readonly address: string
-  /** Connections that wait to be accepted. */
+  /** The number of connections waiting to be accepted. */
   readonly depth: number
 }
 
-/** The kernel's codes for the state LISTEN, and for a socket without a peer. */
+/** The kernel's state codes for a listening socket and for a socket without a peer. */
 const listening = '0A'
 const unconnected = '07'
 
-/** Parses /proc/PID/net/tcp or tcp6. Ignores lines of other sockets. Pure. */
+/** Parses the listeners in /proc/PID/net/tcp or tcp6. Pure. */
 export function parseListeners(table: string): TcpListener[] {
   return parse(table, listening)
 }
 
-/** Parses /proc/PID/net/udp or udp6: the ports that are open for datagrams. Pure. */
+/** Parses the bound, unconnected sockets in /proc/PID/net/udp or udp6. Pure. */
 export function parseUdpPorts(table: string): TcpListener[] {
   return parse(table, unconnected)
 }
@@ -36,7 +35,7 @@ function parse(table: string, wanted: string): TcpListener[] {
   return found
 }
 
-/** `0100007F:1F40` is 127.0.0.1:8000. Each group of four bytes is in this machine's byte order, the last byte first. */
+/** `0100007F:1F40` is 127.0.0.1:8000. Each group of four bytes is little-endian. */
 function addressOf(hex: string): string | undefined {
   const match = /^((?:[0-9A-F]{8}){1,4}):([0-9A-F]{4})$/.exec(hex)
   if (match === null) return undefined
@@ -52,6 +51,6 @@ function inBrackets(bytes: readonly number[]): string {
   const groups = Array.from({ length: bytes.length / 2 }, (_, i) =>
     (((bytes[2 * i] ?? 0) << 8) | (bytes[2 * i + 1] ?? 0)).toString(16),
   )
-  // URL shortens IPv6 addresses.
+  // The URL class abbreviates IPv6 addresses.
   return new URL(`http://[${groups.join(':')}]`).hostname
 }
