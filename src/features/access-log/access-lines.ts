@@ -1,34 +1,43 @@
-/** Writes the lines of the access log: in the combined format of Apache, or as JSON. Pure. Kids do, and the parent for dead kids. */
+/**
+ * Formats access log lines in Apache's combined format or as JSON. Pure. Used by kids, and by the
+ * parent for kids that died.
+ */
 
 import type { NotedRequest } from '../../kid/kernel/requests.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { wholeWrite } from '../../system/descriptors.js'
 
-/** A request that was answered. Texts are as the client has sent them, one character for each byte. */
+/**
+ * A completed request. Strings are exactly as the client sent them, one character per byte
+ * (latin1).
+ */
 export interface Exchange extends Omit<NotedRequest, 'kid' | 'id'> {
-  /** 499 if the client went away before there was one, as nginx writes. */
+  /** 499, as in nginx, if the client disconnected before the response began. */
   readonly status: number
-  /** All that was sent, with the header. */
+  /** Bytes sent, including headers. */
   readonly bytes: number
   readonly kid: number
-  /** Which request of its connection it was, from 1 on. */
+  /** The position of this request on its connection, starting at 1. */
   readonly request: number
 }
 
-/** When a request began, in milliseconds since 1970, and how many milliseconds it took. */
+/** The start of a request in epoch milliseconds, and its duration in milliseconds. */
 export interface Times {
   readonly at: number
   readonly duration: number
 }
 
-/** Writes a line, with its newline: printable ASCII, and never longer than a line may be. */
+/**
+ * Formats one line with its newline. The result is printable ASCII and fits into one atomic pipe
+ * write.
+ */
 export function accessLine(
   exchange: Exchange,
   times: Times,
   format: KidSettings['accessLogFormat'],
 ): string {
   const write = format === 'json' ? json : combined
-  // Nearly every line fits at once. What a client has sent is cut until it does.
+  // Nearly every line fits on the first try. Otherwise truncate the client's strings until it does.
   for (let most = 2_048; ; most /= 2) {
     const line = write(exchange, times, (text) =>
       text.length > most ? `${text.slice(0, most)}...` : text,
@@ -39,7 +48,10 @@ export function accessLine(
 
 type Cut = (text: string) => string
 
-/** The fields of Apache's `combined`. Duration in seconds, kid and request follow: programs that read it skip the rest. */
+/**
+ * Apache's `combined` fields, followed by the duration in seconds, the kid and the request number.
+ * Log parsers ignore extra fields.
+ */
 function combined(exchange: Exchange, { at, duration }: Times, cut: Cut): string {
   const { address, method, url, protocol, status, bytes, kid, request } = exchange
   const { referer = '-', userAgent = '-' } = exchange
@@ -50,7 +62,7 @@ function combined(exchange: Exchange, { at, duration }: Times, cut: Cut): string
   return `${client} - - [${dateOf(at)}] "${asked}" ${status} ${bytes} ${from} ${took} ${kid} ${request}\n`
 }
 
-/** Each field by its name: copying the whole object would take four microseconds more. */
+/** Lists each field explicitly, because spreading the object would cost 4 us more. */
 function json(exchange: Exchange, { at, duration }: Times, cut: Cut): string {
   const { referer, userAgent } = exchange
   const text = JSON.stringify({
@@ -75,7 +87,7 @@ function json(exchange: Exchange, { at, duration }: Times, cut: Cut): string {
   return `${ascii}\n`
 }
 
-/** As Apache escapes: a client must not be able to begin another field or line. */
+/** Escapes like Apache, so that a client cannot inject a field or a line. */
 function escaped(text: string): string {
   return text.replace(/[^ !#-[\]-~]/g, (char) =>
     char === '"' || char === '\\'
@@ -87,11 +99,14 @@ function escaped(text: string): string {
 let lastSecond = Number.NaN
 let lastDate = ''
 
-/** Local time, as `18/Dec/2026:04:29:41 +0100`. Made once a second: it takes longer than the rest of the line. */
+/**
+ * Local time as `18/Dec/2026:04:29:41 +0100`. Cached for a second, because it costs more than the
+ * rest of the line.
+ */
 function dateOf(time: number): string {
   const second = Math.floor(time / 1_000)
   if (second === lastSecond) return lastDate
-  // Everywhere the same: `Fri Dec 18 2026 04:29:41 GMT+0100 (CET)`.
+  // This format does not depend on the locale: `Fri Dec 18 2026 04:29:41 GMT+0100 (CET)`.
   const [, month, day, year, clock, zone = ''] = new Date(time).toString().split(' ')
   lastSecond = second
   lastDate = `${day}/${month}/${year}:${clock} ${zone.slice('GMT'.length)}`

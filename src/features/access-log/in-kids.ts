@@ -1,4 +1,4 @@
-/** The access log in a kid: notes the requests of all its servers. */
+/** The kid's side of the access log: logs the requests of all its servers. */
 
 import { whoNoteRequests } from '../../kid/kernel/requests.js'
 import type { KidFeature } from '../../kid/life/feature.js'
@@ -20,7 +20,7 @@ export function attach(kid: OwnKid): KidFeature {
     ),
   )
   const log = accessLogOf((line) => {
-    // Until the kid is up, no client has sent a request.
+    // Requests before the kid is up do not come from clients.
     if (kid.isUp) pipe.write(line)
   }, settings)
   whoNoteRequests.push(({ kid, id: _, ...request }) => (status, bytes) => {

@@ -1,4 +1,7 @@
-/** The access log: a line for each request. The parent writes the file, so that this can be opened again for all kids at once. */
+/**
+ * The access log: one line per request. The parent writes the file, so that one reopen rotates it
+ * for all kids.
+ */
 
 import { linesOfKid } from '../../parent/kids/line-pipe.js'
 import type { Task } from '../../parent/loop/attached.js'
@@ -9,7 +12,7 @@ import { reopen } from '../logs/in-parent.js'
 import { openLogFile } from '../logs/log-file.js'
 import { accessLine } from './access-lines.js'
 
-/** What a proxy answers if the connection to a server breaks. */
+/** The status that a proxy returns when its upstream connection breaks. */
 const badGateway = 502
 
 attachToServers((server) => {
@@ -22,7 +25,7 @@ attachToServers((server) => {
   const file = openLogFile(accessLog, recovered, 'accessLog')
   return {
     forKid: (_, __, open) => linesOfKid('accessFd', (lines) => file.write(lines), open),
-    /** What the kid was answering, it could not write itself. */
+    /** Logs the requests that the kid was serving when it died. */
     ended(kid) {
       const { tasks = [] } = server.parent?.doing(kid) ?? {}
       const { accessLogFormat } = server.options
@@ -36,7 +39,7 @@ attachToServers((server) => {
   }
 })
 
-/** The line of a request that a kid was serving when it died. */
+/** Formats the line for a request that a kid was serving when it died. */
 function lineOfDead(
   kid: number,
   { since, waited, text }: Task,

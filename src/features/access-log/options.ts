@@ -5,7 +5,7 @@ import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 import { standardOutput } from '../logs/options.js'
 
-/** A file, or `-` for standard output. */
+/** A file, or `-` for stdout. */
 const accessPlace: Kind<string, string | undefined> = {
   placeholder: 'FILE|-|off',
   hasOff: true,
@@ -20,7 +20,7 @@ const accessPlace: Kind<string, string | undefined> = {
   write: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
 
-/** Paths of requests. */
+/** A list of URL paths. */
 const requestPaths: Kind<string | readonly string[], readonly string[]> = {
   placeholder: 'PATH',
   isList: true,
@@ -89,7 +89,7 @@ addOptions(accessRows, 'logFile', [
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
-    /** The pipe for lines of the access log. */
+    /** The descriptor of the access log pipe. */
     readonly accessFd?: number
   }
 }

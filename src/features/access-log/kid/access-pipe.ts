@@ -1,36 +1,45 @@
-/** The kid's end of the pipe for the access log. A kid never waits for the log: if the pipe is full, it keeps some lines. */
+/**
+ * The kid's end of the access log pipe. It never blocks: if the pipe is full, lines are buffered up
+ * to a limit.
+ */
 
 import { setNonBlocking, wholeWrite, write } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 
-/** How many bytes of lines may wait while the pipe is full. Lines that come then are lost. */
+/** The most bytes to buffer while the pipe is full. Further lines are dropped. */
 const mostWaiting = 262_144
-/** How soon, in milliseconds, to try again. The parent empties the pipe at least ten times a second. */
+/** The retry delay for a full pipe. The parent drains the pipe at least ten times per second. */
 const again = 10
 
 /*
- * The lines of one turn of the event loop go out together: a write takes longer than making a line. Each write has at most
- * 4 KiB, so the pipe takes it whole or not at all.
+ * Lines from one event loop turn are written together, because a write costs more than formatting a
+ * line. Each write is at most 4 KiB (PIPE_BUF), so it is atomic.
  */
 export class AccessPipe {
   readonly #fd: number
   readonly #lost: (lines: number) => void
   readonly #bytes = Buffer.allocUnsafe(wholeWrite)
-  /** Whole lines, each text at most as long as a write. */
+  /** Chunks of complete lines, each small enough for one write. */
   readonly #waiting: string[] = []
   #waitingBytes = 0
   #losses = 0
   #atEnd: NodeJS.Immediate | undefined
   #later: NodeJS.Timeout | undefined
 
-  /** `lost` is called after lines were lost: when the pipe has room again, or at the end. */
+  /**
+   * `onDropped` is called after lines were dropped, once the pipe has room again or the process
+   * exits.
+   */
   constructor(fd: number, lost: (lines: number) => void) {
     this.#fd = fd
     this.#lost = lost
     setNonBlocking(fd, true)
   }
 
-  /** Takes a line of at most `wholeWrite` bytes, ASCII. It is written at the end of this turn, or soon. Never waits. */
+  /**
+   * Queues an ASCII line of at most `wholeWrite` bytes, normally written at the end of this turn.
+   * Never blocks.
+   */
   readonly write = (line: string): void => {
     if (this.#waitingBytes + line.length > mostWaiting) {
       this.#losses++
@@ -44,7 +53,7 @@ export class AccessPipe {
     if (this.#later === undefined) this.#atEnd ??= setImmediate(this.flush)
   }
 
-  /** Writes what waits, as far as there is room. */
+  /** Writes queued lines until the pipe is full. */
   readonly flush = (): void => {
     if (this.#atEnd !== undefined) clearImmediate(this.#atEnd)
     this.#atEnd = undefined
@@ -56,14 +65,14 @@ export class AccessPipe {
         this.#later = setTimeout(this.flush, again).unref()
         return
       }
-      // Any other error means that the parent has gone, and then the kid ends too.
+      // Any other error means that the parent is gone, and then the kid exits too.
       this.#waiting.shift()
       this.#waitingBytes -= next.length
     }
     this.#tellLosses()
   }
 
-  /** Settles when all lines are written, or after so many milliseconds. */
+  /** Resolves when all lines are written, or after `timeoutMs`. */
   async written(patience: number): Promise<void> {
     const latest = performance.now() + patience
     this.flush()
@@ -73,7 +82,7 @@ export class AccessPipe {
     }
   }
 
-  /** The process ends now. What the pipe does not take at once is lost. */
+  /** Called on process exit. Lines that the pipe does not accept immediately are dropped. */
   end(): void {
     this.flush()
     for (const lines of this.#waiting.splice(0)) this.#losses += lines.split('\n').length - 1

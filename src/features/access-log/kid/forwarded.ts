@@ -1,17 +1,20 @@
-/** What a trusted proxy says of a request: who its client is, and when the proxy has got it. Used for the access log. */
+/** Reads X-Forwarded-For and X-Request-Start from trusted proxies, for the access log. */
 
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { plain } from '../../../system/sockets/client-name.js'
 import { isTrusted, parseTrusted, type Trusted } from '../../proxy-protocol/trusted-networks.js'
 
-/** Longer waits are no waits: the clocks of two machines differ. */
+/** A longer queue time means that the proxy's clock differs from ours. */
 const longestWait = 3_600_000
 
-/** `192.0.2.7:5678`, `[2001:db8::1]:80` or an address alone, in quotes or not: Azure and AWS add the port. */
+/**
+ * Matches `192.0.2.7:5678`, `[2001:db8::1]:80` or a bare address, optionally quoted. Azure and AWS
+ * add the port.
+ */
 const form = /^("?)(?:\[(?<v6>.*)\](?::\d+)?|(?<v4>[\d.]+):\d+|(?<alone>.*))\1$/
 
-/** The address in such a text, without its port. */
+/** Extracts the address without its port. */
 function addressIn(text: string): string {
   const { v6, v4, alone } = form.exec(text)?.groups ?? {}
   return plain(v6 ?? v4 ?? alone ?? '')
@@ -25,8 +28,9 @@ export class Forwarded {
   }
 
   /**
-   * The client's address. `address` is the peer's, empty for a Unix socket. Each proxy adds its own peer at the end of the header,
-   * so the client is the last address there that is no trusted proxy.
+   * Returns the client's address. `address` is the peer's, empty for a Unix socket. Each proxy
+   * appends its own peer to X-Forwarded-For, so the client is the last entry that is not a trusted
+   * proxy.
    */
   clientOf(address: string, headers: IncomingHttpHeaders): string {
     const named = headers['x-forwarded-for']
@@ -41,7 +45,10 @@ export class Forwarded {
     return client
   }
 
-  /** For how many milliseconds the request has waited since the proxy got it; undefined if no trusted proxy says so. */
+  /**
+   * Milliseconds since the proxy received the request; undefined without X-Request-Start from a
+   * trusted proxy.
+   */
   waitedOf(address: string, headers: IncomingHttpHeaders): number | undefined {
     const said = headers['x-request-start']
     if (typeof said !== 'string' || !this.#trusts(address)) return undefined

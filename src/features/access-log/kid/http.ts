@@ -1,4 +1,7 @@
-/** Notes the requests of an HTTP server in the access log. Installed once, and only if there is such a log. */
+/**
+ * Logs the requests of an HTTP server in the access log. Installed once, and only if the log is
+ * enabled.
+ */
 
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
@@ -6,21 +9,21 @@ import { plain } from '../../../system/sockets/client-name.js'
 import { notesOf } from '../../http/notes.js'
 import type { AccessLog } from './access-log.js'
 
-/** What a connection has had. A property of its socket, because a WeakMap of sockets costs more. */
+/** Per-connection totals. A property of the socket, because a WeakMap of sockets is slower. */
 const past = Symbol('preforkd.past')
 
 interface Past {
   readonly address: string
   requests: number
-  /** How many bytes had been sent when the last response was over. */
+  /** `bytesWritten` at the end of the previous response. */
   sent: number
 }
 
-/** From now on, each request of the server gets a line when its response is over. */
+/** Logs each request of `server` when its response ends. */
 export function logRequests(server: Server, log: AccessLog): void {
   notesOf(server).add({
     begins(request, _begun, kid) {
-      // With HTTP/2 it is not known any more when the response is over.
+      // With HTTP/2 the socket is no longer available when the response ends.
       const { socket, headers } = request
       const before = pastOf(socket)
       const sinceProxy = log.forwarded.waitedOf(before.address, headers)
@@ -34,7 +37,7 @@ export function logRequests(server: Server, log: AccessLog): void {
       return { socket, before, line }
     },
     ends({ socket, before, line }, { begun, status, method, url }, { req: request }) {
-      // With HTTP/2 the connection may be gone.
+      // With HTTP/2 the connection may already be closed.
       const { bytesWritten = before.sent } = socket as Partial<Socket>
       const bytes = bytesWritten - before.sent
       before.sent = bytesWritten
@@ -49,7 +52,7 @@ export function logRequests(server: Server, log: AccessLog): void {
 }
 
 function pastOf(socket: IncomingMessage['socket'] & { [past]?: Past }): Past {
-  // The address is not known any more when the connection has closed.
+  // Cache the address, because `remoteAddress` is undefined after the socket closes.
   socket[past] ??= { address: plain(socket.remoteAddress ?? ''), requests: 0, sent: 0 }
   return socket[past]
 }
