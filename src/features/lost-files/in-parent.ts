@@ -1,4 +1,6 @@
-/** Replaces Unix sockets whose files have gone. Without a file, no client finds them. */
+/**
+ * Replaces Unix sockets whose files were deleted, because clients cannot connect without the file.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { reasonOf } from '../../errors.js'
@@ -10,19 +12,19 @@ import { openListener } from '../../system/sockets/new-listener.js'
 import { isThere, linkBack } from '../../system/sockets/socket-file.js'
 import { succeed } from './system/successor.js'
 
-/** How often to look whether the last connections at an old socket were accepted, in milliseconds. */
+/** How often to check whether an old socket's backlog is empty. */
 const pause = 20
 
 /*
- * Somebody has removed the file, or the directory with it. The socket goes on, and so do its connections, but nobody finds it.
- * Only kids that start later can have a new socket. So during a reload new kids get it (`successor`), and when the last old
- * kid leaves, the parent watches it in place of the old one.
+ * If a socket's file or its directory is deleted, the socket and its connections live on, but no
+ * new client can reach it. Only kids that start later can inherit a new socket. So a reload gives
+ * the new kids one (`successor`), and when the last old kid drains, the parent switches to it.
  */
 attachToServers((server) => {
-  /** How many looks in a row have missed the file of a listener. */
+  /** For each listener, how many consecutive checks have found its file missing. */
   const missed = new Map<Listener, number>()
 
-  /** A listener that the parent has closed has no file any more, and needs none. */
+  /** The open listeners whose file is missing. A closed listener has no file and needs none. */
   const lost = () =>
     server.sockets.filter(
       ({ file }, number) =>
@@ -30,8 +32,8 @@ attachToServers((server) => {
     )
 
   /**
-   * Settles when the kids have accepted everything that waits at the sockets without a file. No further client comes there.
-   * Gives up after `stopTimeout`.
+   * Resolves when the kids have emptied the backlogs of the sockets without a file, which no new
+   * client can reach. Gives up after `stopTimeout`.
    */
   const emptied = async ({ stopTimeout }: Options) => {
     const deadline = performance.now() + stopTimeout
@@ -39,7 +41,7 @@ attachToServers((server) => {
     while (isBusy() && performance.now() < deadline) await delay(pause)
   }
 
-  /** Opens new sockets for the kids that the reload starts. If one cannot be opened, the log says why. */
+  /** Opens new sockets for the kids that the reload will start. Failures are logged. */
   const replace = async ({ backlog }: Options) => {
     for (const listener of lost()) {
       try {
@@ -62,18 +64,18 @@ attachToServers((server) => {
       if (lost().length === 0) return undefined
       return what === 'upgrade' ? emptied(options) : emptied(options).then(() => replace(options))
     },
-    /** The parent uses the new sockets, or, if the reload has failed, closes them. */
+    /** Switches to the new sockets, or closes them if the reload failed. */
     reloaded(hasSucceeded) {
       for (const [number, listener] of hasSucceeded ? server.sockets.entries() : []) {
         if (listener.successor === undefined) continue
         server.parent?.actions.whileUnwatched(number, () => succeed(listener))
-        // The new file may go too, even before the next look.
+        // The new file may be deleted too, even before the next check.
         missed.delete(listener)
         server.log.info(`listens at ${formatListenAddress(listener.address)} again`)
       }
       close()
     },
-    /** The program of the kid may have removed the file of its socket. */
+    /** A kid's program may have deleted its socket file on exit. */
     ended() {
       for (const { file } of lost()) if (file !== undefined) linkBack(file)
     },
@@ -83,7 +85,7 @@ attachToServers((server) => {
       for (const listener of found) {
         const times = (missed.get(listener) ?? 0) + 1
         missed.set(listener, times)
-        // Another server may be about to take the path over, so nothing is done before the second look.
+        // Another server may be about to take over the path, so wait for the second check.
         const { file } = listener
         if (times === 1 || file === undefined || linkBack(file) || times > 2) continue
         const address = formatListenAddress(listener.address)

@@ -1,4 +1,4 @@
-/** Gives a listener another socket, without another descriptor. */
+/** Swaps a listener's socket with dup2(2), so that its descriptor number stays the same. */
 
 import { binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
@@ -6,8 +6,8 @@ import { orThrow } from '../../../system/errno.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 
 /**
- * Puts the successor of a listener in its place: the listener has the same descriptor as before. Stop every watch on it
- * before. Kids that have the old socket keep it.
+ * Replaces a listener's socket with its successor, under the same descriptor. Stop every watch on
+ * the descriptor first. Kids that have the old socket keep it.
  */
 export function succeed(listener: Listener): void {
   const { successor, fd } = listener
