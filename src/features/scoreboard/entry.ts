@@ -1,22 +1,33 @@
-/** The entry of a kid: memory in which it notes its requests, and which its parent reads as a file. So nothing is sent for them. */
+/**
+ * The layout of a kid's scoreboard entry: memory in which the kid records its requests, and which
+ * the parent reads as a file. So recording needs no messages.
+ */
 
 import { classes } from '../../protocol/duration-classes.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { eventLoopRecordBytes } from '../../system/event-loop.js'
 
-/** Into how many equal parts the entry divides each class, for percentiles. */
+/**
+ * Each histogram bucket is divided into this many equal sub-buckets, for more precise percentiles.
+ */
 export const partsOfClass = 4
 
-/** The form of an entry. A parent reads no other. */
+/** The layout version. A parent ignores entries with another version. */
 export const entryVersion = 2
 
-/** The size of an entry, in bytes. That of an older release has no room for requests that failed. */
+/**
+ * The size of an entry in bytes. Entries of older releases are smaller, with no room for failed
+ * requests.
+ */
 export const entrySize = 8_192
 
-/** The record of the kid's event loop follows the entry in its file. An older parent has no room for it. */
+/**
+ * The kid's event loop record follows the entry in the same file. An older parent's file has no
+ * room for it.
+ */
 export const entryFileSize = entrySize + eventLoopRecordBytes
 
-/** Whether a kid of ours knows where a request begins and ends. */
+/** Whether a built-in kid knows where requests begin and end. */
 export function notesRequests({
   serves,
   blocking,
@@ -25,41 +36,44 @@ export function notesRequests({
   return serves.kind === 'handler' && serves.protocol !== 'tcp' && blocking !== 'on'
 }
 
-/** Where its numbers are. Each takes 8 bytes. */
+/** The index of each numeric field, in units of 8 bytes. */
 export const numbers = {
   version: 0,
-  /** What to add to the times on the entry, for milliseconds since 1970. */
+  /** The offset that converts the entry's times to epoch milliseconds. */
   epoch: 1,
-  /** The sum of the durations of all requests, in milliseconds. */
+  /** The total duration of all requests, in milliseconds. */
   sum: 2,
-  /** How many requests were answered with a status of each hundred, from 1xx to 5xx. */
+  /** Response counts by status class, from 1xx to 5xx. */
   answers: 3,
-  /** How many requests took how long: the parts of all classes, and what took longer. */
+  /** The duration histogram: all sub-buckets, then one overflow bucket. */
   durations: 8,
-  /** How many requests have failed. Of the last ones, how long they took, and their statuses. */
+  /** The number of failed requests, then the durations and statuses of the most recent ones. */
   failures: 85,
   failureTimes: 86,
   failureStatuses: 102,
-  /** How long the request took that stands in the last place, and its status. */
+  /** The duration and status of the slowest recent request. */
   slowest: 120,
   slowestStatus: 121,
-  /** When the request began on whose connection an error arose that nobody caught; 0 if there was none. */
+  /**
+   * The start time of the request on whose connection an uncaught error occurred; 0 if none did.
+   */
   guilty: 122,
-  /** How many responses had status 500, and 503. */
+  /** The number of responses with status 500, and with 503. */
   status500: 123,
   status503: 124,
   /** When the last request ended. */
   lastEnded: 125,
-  /** A bit for each of the last responses, set if its status was 500. */
+  /** One bit for each recent response, set if its status was 500. */
   history: 126,
 } as const
 
-/** How many responses the history has. */
+/** The number of responses in `history`. */
 export const historyLength = 32
 
 /**
- * Requests that are being answered stand behind the numbers: since when; how long they had waited before, or 0; the length of
- * the text, in one byte; and the text in latin1. One more place is for the slowest that has ended lately.
+ * The layout of the records of running requests, which follow the numeric fields. Each has the
+ * start time, the time waited before that (or 0), one byte for the text length, and the text in
+ * latin1. One extra record holds the slowest recent request.
  */
 export const running = {
   first: 1_024,
@@ -71,42 +85,45 @@ export const running = {
 } as const
 export const longestText = running.size - running.text
 
-/** The last requests that failed stand behind them, in the same form. The next one takes the place of the oldest. */
+/** A ring buffer of the most recent failed requests follows, with the same record layout. */
 export const failed = { first: 4_096, count: 16, from: 500 } as const
 
-/** A request that is being answered. */
+/** A request in progress. */
 export interface RunningRequest {
-  /** In milliseconds since 1970. */
+  /** Epoch milliseconds. */
   readonly since: number
-  /** How many milliseconds it had waited before, at least; 0 if that is not known. */
+  /** A lower bound for the milliseconds that it waited before it started; 0 if unknown. */
   readonly waited: number
-  /** Method and path, as the client has sent them. */
+  /** The method and path, as the client sent them. */
   readonly text: string
 }
 
 export interface EndedRequest extends RunningRequest {
-  /** In milliseconds. */
+  /** The duration in milliseconds. */
   readonly lasted: number
-  /** 0 if the kid does not say it. */
+  /** 0 if the kid does not record it. */
   readonly status: number
 }
 
-/** The index of a duration among the parts of the classes. */
+/** The index of the sub-bucket for a duration. */
 export function partOf(duration: number): number {
   let at = 0
   while (duration > (classes[at] ?? Number.POSITIVE_INFINITY)) at++
   if (at === classes.length) return at * partsOfClass
-  // V8 looks up an index of -1 as a text, which costs most requests 0.2 us.
+  // Avoid index -1: V8 looks it up as a string key, which costs most requests 0.2 us.
   const start = at === 0 ? 0 : (classes[at - 1] as number)
   const end = classes[at] as number
   const part = Math.ceil((partsOfClass * (duration - start)) / (end - start)) - 1
   return at * partsOfClass + Math.max(0, part)
 }
 
-/** What an entry says. */
+/** A parsed entry. */
 export interface Entry extends NonNullable<ReturnType<typeof readEntry>> {}
 
-/** Reads an entry. A kid may have written anything, and may be writing just now. Returns undefined if it is of another form. */
+/**
+ * Parses an entry, or returns undefined for another layout version. The kid may have written
+ * anything, and may be writing right now.
+ */
 export function readEntry(bytes: Buffer) {
   const number = (at: number) => {
     const value = bytes.readDoubleLE(8 * at)
@@ -116,7 +133,7 @@ export function readEntry(bytes: Buffer) {
     Array.from({ length: count }, (_, at) => number(first + at))
   if (bytes.length < entrySize || number(numbers.version) !== entryVersion) return undefined
   const epoch = number(numbers.epoch)
-  /** None or one. */
+  /** Returns an array with one request, or an empty one if the record is unused. */
   const requestAt = (at: number): RunningRequest[] => {
     const since = number(at / 8)
     if (since === 0) return []
@@ -146,25 +163,25 @@ export function readEntry(bytes: Buffer) {
   }
   return {
     answers: several(numbers.answers, 5),
-    /** How many requests took how long, by the parts of the classes. */
+    /** The duration histogram, by sub-bucket. */
     durations: several(numbers.durations, classes.length * partsOfClass + 1),
-    /** In milliseconds. */
+    /** The total duration in milliseconds. */
     sum: number(numbers.sum),
-    /** The requests that are being answered, the oldest first. */
+    /** The requests in progress, oldest first. */
     running: found.sort((one, other) => one.since - other.since),
-    /** The one of them on whose connection an error arose that nobody caught. */
+    /** The running request on whose connection an uncaught error occurred. */
     guilty: found.find(({ since }) => since === guiltySince),
-    /** The slowest of those that have ended lately. */
+    /** The slowest recently finished request. */
     slowest: endedAt(endOfRunning, numbers.slowest, numbers.slowestStatus)[0],
-    /** How many have failed: with a status from 500 on. */
+    /** The number of requests with a status of 500 or more. */
     failures,
     status500: number(numbers.status500),
     status503: number(numbers.status503),
     /** How many of the last `historyLength` responses had status 500. */
     recent500: (number(numbers.history) >>> 0).toString(2).replaceAll('0', '').length,
-    /** In milliseconds since 1970; 0 if no request has ended. */
+    /** Epoch milliseconds; 0 if no request has ended. */
     lastEndedAt: number(numbers.lastEnded) && epoch + number(numbers.lastEnded),
-    /** The last requests that failed, the oldest first. */
+    /** The most recent failed requests, oldest first. */
     failed: lastFailed,
   }
 }

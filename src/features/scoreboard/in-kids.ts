@@ -1,4 +1,7 @@
-/** The scoreboard in a kid: notes its requests, and how busy its event loop is, where the parent can read them. */
+/**
+ * The kid's side of the scoreboard: records its requests and event loop activity in memory that the
+ * parent reads.
+ */
 
 import { closeSync, fstatSync } from 'node:fs'
 import { whoNoteRequests } from '../../kid/kernel/requests.js'
@@ -14,17 +17,17 @@ import { Entry, forgetRequests } from './kid/scoreboard-entry.js'
 export function attach({ inheritance }: OwnKid): KidFeature | undefined {
   const { cardFd, cardOffset = 0, slowAfter, serves } = inheritance.settings
   const fd = cardFd as number
-  // A parent of an older release has shorter entries. A write behind the end of a file would kill the kid.
+  // An older parent's file is shorter, and a write beyond its end would kill the kid with SIGBUS.
   const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size - cardOffset), cardOffset)
   closeSync(fd)
   if (memory === undefined) return undefined
   const eventLoop =
     memory.byteLength < entryFileSize ? undefined : new EventLoopRecorder(memory, entrySize)
-  // No client waits while the app loads.
+  // Start measuring after the app has loaded, because no client waits for that.
   const loaded = () => eventLoop?.start()
   if (!notesRequests(inheritance.settings)) return { loaded }
   let entry: Entry | undefined
-  // Only a kid that serves requests says so, by writing there.
+  // Created lazily, because writing the version marks this kid as one that records requests.
   const noting = () => {
     entry ??= new Entry(memory, slowAfter !== undefined, eventLoop)
     return entry
@@ -33,13 +36,13 @@ export function attach({ inheritance }: OwnKid): KidFeature | undefined {
   whoSeeServers.push((server, isHttp) => {
     if (isHttp) notesOf(server).add(noting())
   })
-  // At once, so that the parent knows of it before the first request.
+  // Create it now, so that the parent knows before the first request.
   if (serves.kind === 'handler' && serves.protocol === 'scgi') noting()
   whoNoteRequests.push(({ begun, method, url, id, waited }) => {
     const place = noting().begin(begun, method, url, id, waited)
     return (status) =>
       noting().ends(place, { begun, ended: performance.now(), status, method, url })
   })
-  // Those that have warmed the kid were no client's.
+  // Warm-up requests did not come from clients, so reset the counters.
   return { loaded, warm: async () => forgetRequests(memory) }
 }

@@ -1,4 +1,6 @@
-/** Knows which requests kids serve. Each kid writes them into memory that the parent reads. */
+/**
+ * Tracks which requests kids are serving. Each kid records them in memory that the parent reads.
+ */
 
 import { closeSync, ftruncateSync, readSync, writeSync } from 'node:fs'
 import type { ToldEffect } from '../../core/events.js'
@@ -25,15 +27,18 @@ const bytes = Buffer.allocUnsafe(entrySize)
 /** mmap(2) needs a multiple of the page size, which is at most this. The gaps take no memory. */
 const entryStride = 65_536
 
-/** Reads each entry as a file, so that no kid can harm the parent by what it does to the memory. */
+/**
+ * Reads entries with pread rather than mapping them, so that a kid cannot crash the parent by
+ * tampering with the memory.
+ */
 export class Scoreboard implements Attached {
-  /** Called once a second. */
+  /** Called once per second. */
   readonly look: () => void
-  /** Which requests failed and which were slow, when they were last summed up. */
+  /** The failed and slow requests, as of the last call of `sums`. */
   readonly book = new RequestBook()
   /** Where each kid's entry is. Workers inherit the file of their primary, and have entries behind its. */
   readonly #files = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
-  /** What kids had answered that have gone. */
+  /** The totals of kids that have exited. */
   readonly #gone = new RequestSums()
 
   constructor(server: Preforker) {
@@ -43,7 +48,7 @@ export class Scoreboard implements Attached {
   forKid({ options, numbers }: WantedKid): KidPart | undefined {
     if (numbers.workerOf !== undefined) return this.#forWorker(numbers.number, numbers.workerOf)
     const fd = isOwn(options.serves) ? openMemoryFile() : undefined
-    // There are systems without files in memory.
+    // Some systems have no memory-backed files.
     if (fd === undefined) return undefined
     ftruncateSync(fd, entryFileSize)
     this.#files.set(numbers.number, { fd, offset: 0 })
@@ -70,7 +75,7 @@ export class Scoreboard implements Attached {
 
   hear(news: ToldEffect): void {
     if (news.type !== 'gone') return
-    // Nobody asks any more what it was serving.
+    // The entry is no longer needed, so keep only its totals.
     this.#sumUp(news.kid, this.#gone)
     this.book.forget(news.kid)
     const { fd } = this.#files.get(news.kid) ?? {}
@@ -79,7 +84,10 @@ export class Scoreboard implements Attached {
     if (fd !== undefined && !isShared) closeSync(fd)
   }
 
-  /** The requests of all kids since the start, and how many each living one has answered; undefined if no kid notes any. */
+  /**
+   * The totals of all kids since startup, and each live kid's request count; undefined if no kid
+   * records requests.
+   */
   sums() {
     const sums = new RequestSums().add(this.#gone)
     const ofKids = new Map<KidNumber, number>()
@@ -110,7 +118,10 @@ export class Scoreboard implements Attached {
     return entry
   }
 
-  /** What the entry of a kid says, also of one that has just died; undefined if it notes no requests. */
+  /**
+   * Reads a kid's entry, which still works just after it died; undefined if it does not record
+   * requests.
+   */
   read(kid: KidNumber): Entry | undefined {
     return this.#readBytes(kid, entrySize, 0) ? readEntry(bytes) : undefined
   }

@@ -1,4 +1,4 @@
-/** The option for the slow log. */
+/** The `slowAfter` option, for the slow request log. */
 
 import { durationOrOff } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
@@ -22,7 +22,7 @@ addOptions(slowRows, 'logFile')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
-    /** The file of the kid's entry; undefined if it has none. */
+    /** The descriptor of the kid's scoreboard entry file; undefined if it has none. */
     readonly cardFd?: number
     /** Where in that file the entry of a worker begins. */
     readonly cardOffset?: number

@@ -1,4 +1,7 @@
-/** Notes the requests of a kid on its entry, which the parent reads. A note takes less than a microsecond. */
+/**
+ * Records a kid's requests in its scoreboard entry, which the parent reads. Each write takes less
+ * than a microsecond.
+ */
 
 import type { IncomingMessage } from 'node:http'
 import type { Kid } from '../../../kid/kernel/handler/handler.js'
@@ -6,21 +9,21 @@ import type { EventLoopRecorder } from '../../../system/event-loop.js'
 import type { Note, Reader } from '../../http/notes.js'
 import { entrySize, entryVersion, failed, longestText, numbers, partOf, running } from '../entry.js'
 
-/** The place of requests for which no other is left. Only the latest of them is on the entry. */
+/** The record that requests share when all others are in use. It shows only the latest of them. */
 const shared = running.count - 1
 
 const questionMark = 0x3f
 
-/** No request that was quicker, in milliseconds, is worth a place of its own. */
+/** Faster requests are never recorded as the slowest. */
 const leastSlow = 100
-/** How long, in milliseconds, the slowest one stays there at least. The parent looks once a second. */
+/** How long the slowest request is protected from faster ones. The parent reads once per second. */
 const keptFor = 2_000
 
-/** A request of any protocol that is over. */
+/** A finished request of any protocol. */
 type Ended = Omit<Note, 'kept'>
 
 export class Entry implements Reader<number> {
-  /** Whether the parent wants to know how long requests have waited before. It costs a system call. */
+  /** Whether to measure how long requests waited before they started. It costs a system call. */
   readonly #measuresWaits: boolean
   readonly #eventLoop: EventLoopRecorder | undefined
   readonly #numbers: Float64Array
@@ -28,7 +31,7 @@ export class Entry implements Reader<number> {
   #keptAt = 0
   readonly #free = Array.from({ length: shared }, (_, at) => shared - 1 - at)
 
-  /** `memory` has the size of an entry and is all zeros. That of an older parent is shorter. */
+  /** `memory` is a zero-filled entry. An older parent's entry is shorter. */
   constructor(memory: ArrayBuffer, measuresWaits = false, eventLoop?: EventLoopRecorder) {
     this.#eventLoop = eventLoop
     this.#measuresWaits = measuresWaits
@@ -38,7 +41,10 @@ export class Entry implements Reader<number> {
     this.#numbers[numbers.version] = entryVersion
   }
 
-  /** A request begins. Returns its place, for its end. Texts are as the client has sent them, one character for each byte. */
+  /**
+   * Records the start of a request, and returns its record index for `ends`. Strings are as the
+   * client sent them, one character per byte.
+   */
   begin(now: number, method: string, url: string, id: string | undefined, waited = 0): number {
     this.#eventLoop?.noteBusy(now)
     const place = this.#free.pop() ?? shared
@@ -50,14 +56,17 @@ export class Entry implements Reader<number> {
     return place
   }
 
-  /** Writes what a request is, and returns the length of that. */
+  /** Writes the method and URL into a record, and returns their length. */
   #name(at: number, method: string, url: string): number {
     const length = this.#write(at, this.#write(at, this.#write(at, 0, method), ' '), url)
     this.#bytes[at + running.length] = length
     return length
   }
 
-  /** Adds a text up to its query, and returns the new length. For texts as short as these, a loop is faster than `write`. */
+  /**
+   * Appends `text` up to its query string, and returns the new length. For such short strings, a
+   * loop is faster than `Buffer.write`.
+   */
   #write(at: number, length: number, text: string): number {
     const most = Math.min(text.length, longestText - length)
     let read = 0
@@ -69,7 +78,7 @@ export class Entry implements Reader<number> {
     return length + read
   }
 
-  /** Keeps what ends now for the parent, if it is the slowest. */
+  /** Saves a finished request for the parent if it is the slowest recent one. */
   #keep(place: number, duration: number, { ended: now, status }: Ended): void {
     const isSlowest = duration > (this.#numbers[numbers.slowest] as number)
     if (!isSlowest && now - this.#keptAt < keptFor) return
@@ -80,7 +89,10 @@ export class Entry implements Reader<number> {
     this.#keptAt = now
   }
 
-  /** Keeps a request that has failed. If its place was taken by another one, its name is written again. */
+  /**
+   * Saves a failed request. If another request has overwritten its record, the text is written
+   * again.
+   */
   #keepFailed(place: number, { begun, ended, status, method, url }: Ended): void {
     if (this.#bytes.length < entrySize) return
     const all = this.#numbers
@@ -99,10 +111,10 @@ export class Entry implements Reader<number> {
     all[numbers.failures] = failures + 1
   }
 
-  /** A request of HTTP has come. */
+  /** Records the start of an HTTP request. */
   begins({ method = '', url = '', rawHeaders }: IncomingMessage, begun: number, kid: Kid): number {
     let id: string | undefined
-    // Not through `headers`: Node.js builds that object only when it is read.
+    // Use `rawHeaders`, because Node.js builds `headers` lazily on first access.
     for (let i = 0; i < rawHeaders.length; i += 2) {
       const name = rawHeaders[i] as string
       if (name.length === 12 && name.toLowerCase() === 'x-request-id') id = rawHeaders[i + 1]
@@ -110,12 +122,15 @@ export class Entry implements Reader<number> {
     return this.begin(begun, method, url, id, this.#measuresWaits ? kid.waited : undefined)
   }
 
-  /** An error has arisen that nobody caught, on the connection of the request that began then. */
+  /**
+   * Marks the request that started at `begun` as the one on whose connection an uncaught error
+   * occurred.
+   */
   blame(begun: number): void {
     this.#numbers[numbers.guilty] = begun
   }
 
-  /** It is over. `begun` is its `now` from before. */
+  /** Records the end of a request. `request.begun` is the `now` that was passed to `begin`. */
   ends(place: number, request: Ended): void {
     const { begun, ended, status } = request
     const all = this.#numbers
@@ -127,7 +142,7 @@ export class Entry implements Reader<number> {
       if (duration >= leastSlow) this.#keep(place, duration, request)
       all[at] = 0
     }
-    // An app may answer with any status from 100 to 999.
+    // An app may respond with any status from 100 to 999.
     const answers = numbers.answers + Math.min(5, Math.floor(status / 100)) - 1
     const durations = numbers.durations + partOf(duration)
     all[answers] = (all[answers] as number) + 1
@@ -140,7 +155,7 @@ export class Entry implements Reader<number> {
   }
 }
 
-/** Forgets how many requests there were, and how long they took. */
+/** Resets the request counts and durations. */
 export function forgetRequests(memory: ArrayBuffer): void {
   new Float64Array(memory).fill(0, numbers.sum, running.first / 8)
 }

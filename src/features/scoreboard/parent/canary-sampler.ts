@@ -1,4 +1,7 @@
-/** Counts the responses of the old and the new release while a canary runs, for the core's verdict. */
+/**
+ * Counts the responses of the old and the new release during a canary, so that the core can reach a
+ * verdict.
+ */
 
 import type { Canary } from '../../../core/canary/canary-record.js'
 import type { Responses } from '../../../core/canary/verdict.js'
@@ -11,10 +14,14 @@ import type { Preforker } from '../../../parent/server/preforker.js'
 import { type Entry, historyLength } from '../entry.js'
 import { answered, RequestSums } from './request-sums.js'
 
-/** At 200 requests a second, a broken release gets 5 more at most until the next sample. */
+/**
+ * At 200 requests per second, a broken release gets at most 5 more requests before the next sample.
+ */
 const checkIntervalMs = 25
 const canaryIntervalMs = 100
-/** A kid that has been idle for longer says nothing about how its release does now. */
+/**
+ * The history of a kid that has been idle for longer no longer reflects the health of its release.
+ */
 const maxHistoryAgeMs = 10_000
 
 /** The responses of one release since the canary began. */
@@ -22,7 +29,7 @@ export class ReleaseSums extends RequestSums {
   #status500 = 0
   #status503 = 0
 
-  /** Adds what a kid has answered between two readings of its entry. */
+  /** Adds the responses between two readings of a kid's entry. */
   addChange(entry: Entry, before: Entry | undefined): void {
     // A kid may write anything, but the sums must only grow.
     const growth = (now: number, then = 0) => Math.max(0, now - then)
@@ -35,11 +42,11 @@ export class ReleaseSums extends RequestSums {
     this.#status503 += growth(entry.status503, before?.status503)
   }
 
-  /** Adds the last responses that a kid gave before the canary began. */
+  /** Adds a kid's last responses from before the canary began. */
   addHistory(entry: Entry): void {
     const count = Math.min(historyLength, answered(entry))
     const failed = Math.min(count, entry.recent500)
-    // The history knows only whether a status was 500.
+    // The history records only whether each status was 500.
     this.add({ answers: [0, count - failed, 0, 0, failed], durations: [], sum: 0 })
     this.#status500 += failed
   }
@@ -47,17 +54,17 @@ export class ReleaseSums extends RequestSums {
   get responses(): Responses {
     const requests = Math.floor(answered(this))
     const errors = Math.floor(Math.max(0, (this.answers[4] ?? 0) - this.#status503))
-    // The kid may have been between two of its counters when its entry was read.
+    // The entry may have been read between the kid's updates of two counters.
     return { requests, errors, status500: Math.min(errors, Math.floor(this.#status500)) }
   }
 }
 
 export class CanarySampler implements Attached {
-  /** Undefined unless a canary runs. */
+  /** Undefined unless a canary is running. */
   sums: { readonly fresh: ReleaseSums; readonly old: ReleaseSums } | undefined
   readonly #server: Preforker
   readonly #read: (kid: KidNumber) => Entry | undefined
-  /** The last reading of each kid. */
+  /** The last reading of each kid's entry. */
   readonly #entries = new Map<KidNumber, Entry>()
   #isCounting = false
   #failingPath = ''
@@ -68,7 +75,7 @@ export class CanarySampler implements Attached {
     this.#read = read
   }
 
-  /** Whether a reload gets a check depends on the traffic before it. */
+  /** Reports recent traffic, which determines whether the reload gets a check. */
   prepare(what: 'reload' | 'upgrade'): undefined {
     const { parent } = this.#server
     if (what === 'reload' && parent !== undefined) reportTraffic(parent, this.#readAll(parent))
@@ -80,7 +87,7 @@ export class CanarySampler implements Attached {
     else if (news.type === 'gone') this.#entries.delete(news.kid)
   }
 
-  /** The entry of the dead kid is still there. */
+  /** Takes a last sample while the dead kid's entry still exists. */
   ended(): void {
     this.#sample()
   }
@@ -101,7 +108,7 @@ export class CanarySampler implements Attached {
     this.#failingPath = ''
     for (const [kid, entry] of this.#readAll(parent)) {
       this.#entries.set(kid, entry)
-      // If old kids leave first, they may answer nothing more to compare with.
+      // If the old kids drain first, they may send no more responses to compare with.
       const isRecent =
         performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
       if (!canary.isBeside && isRecent) this.sums.old.addHistory(entry)
@@ -148,7 +155,7 @@ export class CanarySampler implements Attached {
     if (last !== undefined) this.#failingPath = escapeUnseen(last.text)
   }
 
-  /** Leaves out kids that still warm up, and those of an earlier canary that are draining. */
+  /** Skips kids that are still warming up, and draining kids of an earlier canary. */
   #readAll({ state }: Parent, canary?: Canary): Map<KidNumber, Entry> {
     const entries = new Map<KidNumber, Entry>()
     for (const { number, slots, isCanary, generation } of state.kids.values()) {

@@ -1,13 +1,13 @@
-/** Says what a kid is doing: the requests that it is answering. */
+/** Describes what a kid is doing: the requests that it has in progress. */
 
 import { escapeUnseen } from '../../../parent/kids/kid-output.js'
 import type { Occupation } from '../../../parent/loop/attached.js'
 import type { Entry } from '../entry.js'
 
-/** How many requests of a kid are named in a sentence. */
+/** The most requests that one label names. */
 const mostNamed = 3
 
-/** The label is empty if there are none. */
+/** The label is empty if the kid has no requests. */
 export function occupationOf({ running, guilty }: Entry): Occupation {
   if (guilty !== undefined) {
     const others = running.length === 1 ? '' : `, and ${running.length - 1} more`

@@ -1,38 +1,43 @@
-/** Remembers which requests failed and which were slow: by their paths, since when, and one of each in full. Pure. */
+/**
+ * Remembers failed and slow requests, grouped by path, with one full example of each group. Pure.
+ */
 
 import { escapeUnseen } from '../../../parent/kids/kid-output.js'
 import type { EndedRequest, Entry } from '../entry.js'
 
-/** How many paths are remembered that failed, and as many that were slow. */
+/** The most paths to remember, separately for failed and for slow requests. */
 const mostPaths = 50
-/** After so many milliseconds without another one, the next one begins anew. */
+/** After this long without a matching request, a group starts over. */
 const rest = 600_000
-/** No request that was quicker, in milliseconds, is called slow. */
+/** Faster requests never count as slow. */
 const leastSlow = 100
 
-/** Requests of one method and path that ended with the same status. */
+/** A group of requests with the same method, path and status. */
 export interface RequestRecord {
-  /** Method and path. What looks like an id stands there as `*`. */
+  /** The method and path, with segments that look like ids replaced by `*`. */
   readonly path: string
   readonly status: number
-  /** About how many there were: a kid that has many tells only of the last ones. */
+  /** An estimate, because a kid with many failures records only the most recent ones. */
   readonly count: number
-  /** When the first and the last one ended, in milliseconds since 1970. */
+  /** When the first and the last request ended, in epoch milliseconds. */
   readonly since: number
   readonly until: number
-  /** When this one ended: the last one that failed, or the slowest one of the last 10 minutes. */
+  /**
+   * When the example ended. The example is the latest failure, or the slowest request of the last
+   * 10 minutes.
+   */
   readonly at: number
-  /** How long it took, in milliseconds. */
+  /** The example's duration in milliseconds. */
   readonly lasted: number
   readonly kid: number
-  /** Its method and path, and its X-Request-ID. */
+  /** The example's method, path and X-Request-ID. */
   readonly text: string
 }
 
 export interface RequestRecords {
-  /** Those that were answered with a status from 500 on; the last one first. */
+  /** Requests with a status of 500 or more, most recent first. */
   readonly failed: readonly RequestRecord[]
-  /** The slowest first. */
+  /** Slowest first. */
   readonly slow: readonly RequestRecord[]
 }
 
@@ -41,10 +46,13 @@ type Records = Map<string, RequestRecord>
 export class RequestBook {
   readonly #failed: Records = new Map()
   readonly #slow: Records = new Map()
-  /** How many failures of each kid are in the book, and its slowest request. */
+  /**
+   * For each kid, how many failures were already recorded, and the start time of its slowest
+   * request.
+   */
   readonly #seen = new Map<number, { failures: number; slowest: number }>()
 
-  /** Takes in what the entry of a kid says now. */
+  /** Records the new failed and slow requests in a kid's entry. */
   read(kid: number, { failures, failed, slowest }: Entry, now: number): void {
     const seen = this.#seen.get(kid) ?? { failures: 0, slowest: 0 }
     this.#seen.set(kid, { failures, slowest: slowest?.since ?? 0 })
@@ -60,7 +68,7 @@ export class RequestBook {
     })
   }
 
-  /** A kid has gone. */
+  /** Forgets a kid that has exited. */
   forget(kid: number): void {
     this.#seen.delete(kid)
   }
@@ -81,14 +89,17 @@ function recordOf(
   count: number,
   now: number,
 ): RequestRecord {
-  // A kid may say anything.
+  // The kid's times cannot be trusted, so clamp them.
   const at = Math.round(Math.min(now, since + lasted))
   const shown = escapeUnseen(text)
   const path = pathOf(shown)
   return { path, status, count, since: at, until: at, at, lasted, kid, text: shown }
 }
 
-/** Adds a record to those of its path. `isShown`: whether this request is the one to show, and not the one before. */
+/**
+ * Merges a record into its group. `isBetterExample` decides whether it replaces the group's
+ * example.
+ */
 function enter(
   all: Records,
   record: RequestRecord,
@@ -96,7 +107,7 @@ function enter(
 ): void {
   const key = `${record.status} ${record.path}`
   const before = all.get(key)
-  // The order is that of the last use.
+  // Delete and re-insert, to keep the map in least-recently-used order.
   all.delete(key)
   if (before === undefined || record.at - before.until > rest) all.set(key, record)
   else {
@@ -108,10 +119,10 @@ function enter(
   if (all.size > mostPaths && oldest !== undefined) all.delete(oldest)
 }
 
-/** Parts of a path that differ from request to request: numbers, UUIDs, hashes, tokens. */
+/** Path segments that vary between requests: numbers, UUIDs, hashes, tokens. */
 const id = /^(\d+|(?=.*\d)[\da-f-]{8,}|(?=.*\d).{16,})$/i
 
-/** Method and path without ids, so that many requests are one line. */
+/** The method and path with ids replaced by `*`, so that similar requests form one group. */
 export function pathOf(text: string): string {
   const [method = '', path = ''] = text.split(' ', 2)
   const parts = path.split('/').map((part) => (id.test(part) ? '*' : part))

@@ -1,14 +1,14 @@
-/** Sums up the requests of all kids, also of those that have gone. */
+/** Request totals over all kids, including exited ones. */
 
 import { classes } from '../../../protocol/duration-classes.js'
 import { type Entry, partsOfClass } from '../entry.js'
 
 export class RequestSums {
-  /** How many were answered with a status of each hundred, from 1xx to 5xx. */
+  /** Response counts by status class, from 1xx to 5xx. */
   answers: number[] = Array(5).fill(0)
-  /** How many took how long, by the parts of the classes. */
+  /** The duration histogram, by sub-bucket. */
   durations: number[] = Array(classes.length * partsOfClass + 1).fill(0)
-  /** In milliseconds. */
+  /** The total duration in milliseconds. */
   sum = 0
 
   add({ answers, durations, sum }: Pick<Entry, 'answers' | 'durations' | 'sum'>): this {
@@ -19,14 +19,14 @@ export class RequestSums {
   }
 }
 
-/** How many requests were answered. */
+/** The total number of responses. */
 export function answered({ answers }: Pick<Entry, 'answers'>): number {
   return answers.reduce((sum, count) => sum + count, 0)
 }
 
 /**
- * The duration, in milliseconds, that this part of the requests between two sums did not exceed; undefined if there were none. It is
- * exact to a quarter of a class.
+ * The duration in milliseconds that `fraction` of the requests since `previous` did not exceed;
+ * undefined if there were none. Accurate to a quarter of a bucket.
  */
 export function percentile(
   part: number,
@@ -43,7 +43,7 @@ export function percentile(
   })
   const place = Math.floor(at / partsOfClass)
   const end = classes[place]
-  // They took longer than any class has room for.
+  // The percentile is in the overflow bucket, which has no upper bound.
   if (end === undefined) return classes.at(-1)
   const start = classes[place - 1] ?? 0
   const width = (end - start) / partsOfClass

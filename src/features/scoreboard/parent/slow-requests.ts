@@ -1,4 +1,7 @@
-/** The slow log: names requests that take longer than `slowAfter`, while they do or right after. One for each server. */
+/**
+ * The slow request log: logs requests that take longer than `slowAfter`, while they run or right
+ * after. One per server.
+ */
 
 import { performance } from 'node:perf_hooks'
 import type { Kid } from '../../../core/kids/kid-record.js'
@@ -14,23 +17,29 @@ import type { Preforker } from '../../../parent/server/preforker.js'
 import { recordOf } from '../../../parent/server/status.js'
 import type { EndedRequest, Entry } from '../entry.js'
 
-/** What a kid says so many milliseconds after a request has begun, it says in another turn of its event loop. */
+/** A line that a kid sends this long after a request began comes from a later event loop turn. */
 const turnsWithin = 100
-/** A kid that does not answer a ping for so many milliseconds is blocked. By then it has been examined, if that is possible. */
+/**
+ * A kid that leaves a ping unanswered for this long is blocked. By then its stack has been taken,
+ * if possible.
+ */
 const answersWithin = 2_000
 
-/** A request that takes long, or took long. */
+/** A slow request, running or finished. */
 interface SlowRequest extends Omit<EndedRequest, 'status'> {
   readonly kid: number
   readonly hasEnded: boolean
 }
 
-/** Returns what is called once a second. So there is at most one line a second; the others are counted there. */
+/**
+ * Returns the function to call once per second. It logs at most one line, which counts the other
+ * slow requests.
+ */
 export function slowLogOf(
   server: Preforker,
   entryOf: (kid: number) => Entry | undefined,
 ): () => void {
-  /** The slow requests that were named or counted. */
+  /** The slow requests that were already logged or counted. */
   let told: ReadonlySet<string> = new Set()
   const isBlocked = ({ number, ping }: Kid) => {
     if (ping === undefined) return false
@@ -48,7 +57,7 @@ export function slowLogOf(
       const { running = [], slowest } = entryOf(kid.number) ?? {}
       for (const request of running) {
         const lasted = now - request.since
-        // Until it is known, nothing is said.
+        // Log nothing until it is known whether the kid's event loop is free or blocked.
         const isFree = epoch + kid.heardAt - request.since > turnsWithin
         if (lasted >= slowAfter && (isFree || isBlocked(kid))) {
           slow.push({ ...request, kid: kid.number, lasted, hasEnded: false })
@@ -69,12 +78,13 @@ export function slowLogOf(
   }
 }
 
-/** Less than this many milliseconds would be written as 0.0 s. */
+/** A shorter wait would be printed as 0.0 s. */
 const leastNamed = 50
 
 /**
- * Says that a request takes or took long. `others`: how many more have become slow in the same second. `doing`: what the kid does;
- * undefined if its event loop is free, or if the request has ended.
+ * Formats the line for a slow request. `others` is how many more became slow in the same second.
+ * `doing` describes the blocked kid; it is undefined if the event loop is free or the request has
+ * ended.
  */
 export function slowLine(
   { kid, text, lasted, waited, hasEnded }: Omit<SlowRequest, 'since'>,
