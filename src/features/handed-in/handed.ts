@@ -1,33 +1,38 @@
-/** Reads from the environment which sockets systemd, upstart or Server::Starter hand in. Used once, at the start. */
+/**
+ * Parses the environment variables through which systemd, upstart or Server::Starter pass sockets.
+ * Used once, at startup.
+ */
 
 import { UsageError } from '../../errors.js'
 import { MAX_FD } from '../../options/listen-address.js'
 
-/** A descriptor that is called a listener. It was not checked yet. */
+/** An inherited descriptor that is said to be a listener. It has not been validated yet. */
 export interface HandedSocket {
   readonly fd: number
   /** The socket's name; '' if it has none. */
   readonly name: string
-  /** The variable that names it, or an address in the options. */
+  /** Where it was named: an environment variable, or an address in the options. */
   readonly source: string
 }
 
 /**
- * The largest number of sockets. No server needs more, so a larger number is a mistake; and each socket costs each kid a
+ * No server needs more sockets, so a larger number is a mistake. Each socket also costs every kid a
  * descriptor.
  */
 const mostSockets = 1024
-/** The longest value to read, in characters: room for that many sockets with the longest names. */
+/** Enough characters for `maxSockets` sockets with the longest names. */
 const longestValue = 300 * mostSockets
-/** The first descriptor of LISTEN_FDS. */
+/** The first descriptor of LISTEN_FDS (SD_LISTEN_FDS_START). */
 const firstSocket = 3
-/** The name that systemd gives to a socket without one. */
+/** The name that systemd gives to an unnamed socket. */
 const unknownName = 'unknown'
 
 const PID = /^\d{1,10}$/
-/** The names that systemd allows. An empty one means no name. */
+/** The socket names that systemd allows. An empty name means unnamed. */
 const FD_NAME = /^[ -9;-~]{0,255}$/
-/** Variables that list descriptors. In a path there may be `=` too, so the last one counts. */
+/**
+ * Variables that list descriptors. A path may contain `=` too, so the last `=` is the separator.
+ */
 const lists = [
   {
     source: 'UPSTART_FDS',
@@ -43,18 +48,19 @@ const lists = [
   },
 ] as const
 
-/** All variables about sockets that are handed in. Some are not used here, but they would mislead a kid. */
+/** All socket activation variables. Some are not used here, but they would mislead a kid. */
 const variables = [
   ...['LISTEN_FDS', 'LISTEN_PID', 'LISTEN_PIDFDID', 'LISTEN_FDNAMES'],
   ...['UPSTART_FDS', 'SERVER_STARTER_PORT'],
 ]
 
 /**
- * Reads `env` and removes the variables from it. Otherwise kids would take them for their own.
+ * Returns the inherited sockets and deletes their variables from `env`, so that kids do not think
+ * they are meant for them.
  *
- * LISTEN_FDS counts only if LISTEN_PID is `pid`. If not, it was meant for another process, and this one has only inherited
- * the environment. Does not touch any descriptor.
- * @throws UsageError that names the variable and its value; the variables are removed from `env` all the same
+ * LISTEN_FDS applies only if LISTEN_PID equals `pid`. Otherwise it was meant for an ancestor
+ * process. No descriptor is touched.
+ * @throws UsageError that names the variable and its value; the variables are deleted even then
  */
 export function takeHanded(env: NodeJS.ProcessEnv, pid: number = process.pid): HandedSocket[] {
   try {
@@ -66,7 +72,10 @@ export function takeHanded(env: NodeJS.ProcessEnv, pid: number = process.pid): H
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** Returns the sockets in `env`, in the order of the variables and of their values. @throws UsageError */
+/**
+ * Returns the sockets that `env` lists, in the order of the variables and their values. @throws
+ * UsageError
+ */
 export function parseHanded(env: Environment, pid: number): HandedSocket[] {
   const sockets = [...fromSystemd(env, pid), ...lists.flatMap((list) => fromList(env, list))]
   const seen = new Map<number, HandedSocket>()
@@ -100,7 +109,7 @@ function fromSystemd(env: Environment, pid: number): HandedSocket[] {
   })
 }
 
-/** The names in LISTEN_FDNAMES; none if it is not set. */
+/** The names in LISTEN_FDNAMES; empty if it is not set. */
 function namesOf(env: Environment, count: number): string[] {
   const text = value(env, 'LISTEN_FDNAMES')
   if (text === undefined || (text === '' && count === 0)) return []
@@ -119,7 +128,7 @@ function fromList(
   { source, separator, form, must }: (typeof lists)[number],
 ): HandedSocket[] {
   const text = value(env, source) ?? ''
-  // There may be a separator at the end.
+  // Allow a trailing separator.
   const parts = text.split(separator).filter((part) => part !== '')
   if (parts.length > mostSockets) refuse(source, `have at most ${mostSockets} sockets`, text)
   return parts.map((part) => {

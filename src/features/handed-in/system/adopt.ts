@@ -1,4 +1,7 @@
-/** Makes listeners from sockets that another program has opened, or says what is wrong. Used when the parent starts. */
+/**
+ * Validates sockets that another program has opened and turns them into listeners. Used when the
+ * parent starts.
+ */
 
 import { closeSync, fstatSync, openSync } from 'node:fs'
 import type { ListenError } from '../../../errors.js'
@@ -11,15 +14,19 @@ import { cannotListen } from '../../../system/sockets/listen-failure.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 import type { HandedSocket } from '../handed.js'
 
-/** A socket, and the address that asks for it. */
+/** An inherited socket and the address that selects it. */
 type Claim = HandedSocket & { readonly address: HandedAddress }
 
-/** The lowest descriptor for a listener. When libuv spawns a process, it clears O_NONBLOCK on 0 to 2. */
+/**
+ * The lowest descriptor for a listener, because libuv clears O_NONBLOCK on 0 to 2 when it spawns a
+ * process.
+ */
 const leastFd = 3
 
 /**
- * Makes listeners of the sockets that the addresses ask for. A socket that no address asks for is left alone.
- * @throws ListenError: then all are as they were
+ * Turns the sockets that the addresses select into listeners. Other inherited sockets are left
+ * untouched.
+ * @throws ListenError, after closing any duplicates that it made
  */
 export function adoptAll(
   addresses: readonly HandedAddress[],
@@ -28,7 +35,7 @@ export function adoptAll(
   const wanted = claimAll(addresses, handed)
   const adopted: { listener: Listener; fd: number }[] = []
   const undo = () => {
-    // The descriptor stays open for its owner; only our own copy is closed.
+    // Close only our duplicates. The original descriptors stay open for their owner.
     for (const { listener, fd } of adopted) if (listener.fd !== fd) close(listener.fd)
   }
   try {
@@ -41,7 +48,7 @@ export function adoptAll(
     listeners: adopted.map(({ listener }) => listener),
     keep: () => {
       if (!adopted.some(({ fd }) => fd === 0)) return
-      // The socket there has another descriptor now, and nothing may read from it.
+      // The socket on stdin was duplicated, and nothing may read from it any more.
       closeSync(0)
       openSync('/dev/null', 'r')
     },
@@ -49,7 +56,7 @@ export function adoptAll(
   }
 }
 
-/** Finds the descriptors before anything is done to one. Two addresses must not ask for the same. */
+/** Resolves all descriptors before any is modified. Two addresses must not select the same one. */
 function claimAll(
   addresses: readonly HandedAddress[],
   handed: readonly HandedSocket[],
@@ -70,8 +77,8 @@ function claimAll(
 }
 
 /**
- * Finds the descriptors that `address` asks for, at least one. Does not check them.
- * @throws ListenError if no socket was handed in, or none of that name
+ * Returns the sockets that `address` selects, at least one, without validating them.
+ * @throws ListenError if no socket was inherited, or none has that name
  */
 function socketsFor(
   address: HandedAddress,
@@ -100,8 +107,9 @@ function listNames(handed: readonly HandedSocket[]): string {
 }
 
 /**
- * Makes a listener from one descriptor: non-blocking and close-on-exec. If the descriptor is below 3, it is copied to a
- * higher number and stays open. Several listeners may have the same name, as sockets of one systemd unit do.
+ * Turns one descriptor into a non-blocking, close-on-exec listener. A descriptor below 3 is
+ * duplicated and stays open. Several listeners may share a name, as the sockets of one systemd unit
+ * do.
  * @throws ListenError
  */
 function adoptOne(claim: Claim): Listener {
@@ -128,7 +136,7 @@ function copy(claim: Claim): number {
   return fd
 }
 
-/** Returns where the socket listens. Throws ListenError if it is not a stream socket that listens. */
+/** Returns the socket's address. Throws ListenError unless it is a listening stream socket. */
 function check(claim: Claim): SocketAddress {
   const { fd } = claim
   const type = binding.getOption(fd, 'SO_TYPE')
