@@ -1,24 +1,27 @@
-/** What a kid's process did before it was killed, for the log. */
+/**
+ * Samples the process state and CPU time of kids that seem stuck, so that the log can describe what
+ * a killed kid was doing.
+ */
 
 import { isIdle } from '../../core/kids/kid-states.js'
 import type { KidNumber } from '../../core/numbers.js'
 import { attachToServers } from '../../parent/server/preforker.js'
 import { type Stat, statOf } from '../../system/processes/stat.js'
 
-/** A kid may be in a state for so many milliseconds before it seems stuck. */
+/** How long a kid may stay in one non-idle state before it is sampled. */
 const patience = 100
-/** Over a shorter time, in milliseconds, the ticks in which the kernel counts say nothing. */
+/** Over a shorter interval, the kernel's clock ticks are too coarse to measure CPU usage. */
 const shortest = 100
-/** A look that is older, in milliseconds, is of another time in which the kid seemed stuck. */
+/** An older sample belongs to an earlier time when the kid seemed stuck. */
 const longest = 3_000
 
-/** Only Linux tells. */
+/** A reading of /proc/PID/stat. Linux only. */
 interface Look extends Stat {
   readonly at: number
 }
 
 attachToServers((server) => {
-  /** The last two looks at each kid that seemed stuck, the newest first. */
+  /** The last two samples of each kid that seemed stuck, newest first. */
   const looks = new Map<KidNumber, readonly Look[]>()
   const lookAt = (kid: KidNumber) => {
     const pid = server.parent?.pidOf(kid)
@@ -42,7 +45,10 @@ attachToServers((server) => {
   }
 })
 
-/** What the process did at the last look and before it, in words that follow "it was"; empty if the system does not tell. */
+/**
+ * Describes the process from its last two samples, in words that follow "it was". Empty if there is
+ * no sample.
+ */
 function inWords([last, before]: readonly Look[] = []): string {
   if (last === undefined) return ''
   const words = states[last.state]
@@ -55,7 +61,7 @@ function inWords([last, before]: readonly Look[] = []): string {
   return share < 5 && !runs ? 'asleep' : `running, ${share} % of the last ${seconds} s`
 }
 
-/** The states that explain everything. */
+/** Process states that need no further explanation. */
 const states: Readonly<Record<string, string>> = {
   D: 'waiting for disk I/O',
   T: 'stopped by a signal',
