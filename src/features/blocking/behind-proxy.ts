@@ -1,4 +1,7 @@
-/** Takes the PROXY header off a connection before its blocking handler begins. Used with the option `proxyProtocol`. */
+/**
+ * Reads the PROXY protocol header of a connection before its blocking handler runs (option
+ * `proxyProtocol`).
+ */
 
 import { parseProxyHeader } from '../proxy-protocol/parse.js'
 import { headerTimeout, tellAddresses } from '../proxy-protocol/receive.js'
@@ -7,7 +10,10 @@ import type { BlockingConnection } from './connection.js'
 import { ConnectionError } from './errors.js'
 import type { BlockingHandler } from './one-by-one.js'
 
-/** A handler that never sees a connection whose header is missing, wrong or late, or whose peer is not trusted. */
+/**
+ * Wraps a handler so that it only gets connections from a trusted proxy that sent a valid header in
+ * time.
+ */
 export function behindProxy(handler: BlockingHandler, trusted: Trusted): BlockingHandler {
   return (connection, kid) => {
     receiveHeader(connection, trusted)
@@ -38,7 +44,7 @@ function receiveHeader(connection: BlockingConnection, trusted: Trusted): void {
   }
 }
 
-/** Nothing is said to such a peer. */
+/** Resets the connection without sending a response. */
 function refuse(connection: BlockingConnection, why: string): never {
   connection.reset()
   throw new ConnectionError('PROXY', why)

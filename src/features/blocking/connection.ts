@@ -1,4 +1,7 @@
-/** A connection as a blocking handler gets it: each call waits for the client, and nothing else runs meanwhile. */
+/**
+ * Synchronous socket I/O for blocking handlers. Each call blocks the process until the client is
+ * ready.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { knowInEveryCopy } from '../../every-copy.js'
@@ -7,31 +10,32 @@ import { errnoName } from '../../system/errno.js'
 import { type ConnectionEnds, connectionEnds } from '../../system/sockets/connection-ends.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
-/** How long a call may wait for its client, in milliseconds, unless the handler sets another time. */
+/** Default of `BlockingConnection.timeout`. */
 const usualTimeout = 30_000
-/** The longest line that `readLine` takes, in bytes, unless the handler says otherwise. */
+/** Default limit of `readLine`. */
 const usualLine = 8_192
-/** How many bytes one system call reads. */
+/** Bytes per read(2). */
 const pieceSize = 65_536
 
 const newline = 0x0a
 const nothing = Buffer.alloc(0)
 
-/** One buffer for all connections: what is kept is copied out of it before the next read. */
+/** Shared by all connections: data is copied out before the next read. */
 const piece = Buffer.allocUnsafe(pieceSize)
 
 /**
- * One connection, to read from and write to without callbacks. The client's errors are thrown as `ConnectionError`; the kid
- * catches those that the handler does not. When the handler has returned, or its promise has settled, the connection ends.
+ * A connection with synchronous reads and writes. Failures caused by the client are thrown as
+ * `ConnectionError`, and the kid catches any that the handler does not. The connection ends when
+ * the handler returns or its promise settles.
  */
 export class BlockingConnection {
   /**
-   * How long each call may take as a whole, in milliseconds. Default 30,000. `Infinity`: no limit, except the server's
-   * `connectionTimeout`.
+   * Timeout for each call as a whole, in milliseconds. Default 30,000. With `Infinity`, only the
+   * server's `connectionTimeout` applies.
    */
   timeout: number = usualTimeout
   readonly #fd: number
-  /** What was read from the kernel and not by the handler. */
+  /** Bytes read from the socket that the handler has not consumed yet. */
   #rest: Buffer = nothing
   #ends: ConnectionEnds | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
@@ -42,15 +46,14 @@ export class BlockingConnection {
   }
 
   /**
-   * Returns what has come, at most `most` bytes. Waits only if nothing has. An empty Buffer means that the client has ended
-   * its side.
+   * Returns up to `most` bytes, and blocks only if none are available. An empty Buffer means EOF.
    */
   read(most: number = pieceSize): Buffer {
     if (this.#rest.length === 0) this.#rest = this.#receive(this.#deadline)
     return this.#take(Math.max(1, most))
   }
 
-  /** Reads exactly `count` bytes. Throws ConnectionError `ENDED` if the client ends its side before. */
+  /** Reads exactly `count` bytes. Throws ConnectionError `ENDED` on an early EOF. */
   readExactly(count: number): Buffer {
     const until = this.#deadline
     const whole = Buffer.allocUnsafe(count)
@@ -72,9 +75,9 @@ export class BlockingConnection {
   }
 
   /**
-   * Reads a line, as UTF-8 and without its end (LF or CR LF). Returns undefined if the client has ended its side and nothing
-   * is left; a last line without an end counts as a line. Throws ConnectionError `TOO_LONG` if there is no end within `most`
-   * bytes (default 8,192).
+   * Reads a line as UTF-8 and strips its LF or CRLF. A last line without a terminator is returned
+   * too; after that the result is undefined. Throws ConnectionError `TOO_LONG` if the line exceeds
+   * `most` bytes (default 8,192).
    */
   readLine({ most = usualLine }: { most?: number } = {}): string | undefined {
     const until = this.#deadline
@@ -94,7 +97,7 @@ export class BlockingConnection {
     }
   }
 
-  /** Writes all of it: bytes, or text as UTF-8. Returns when the kernel has it. */
+  /** Writes all bytes, or a string as UTF-8. Returns once the kernel has accepted everything. */
   write(data: Uint8Array | string): void {
     this.#check()
     if (this.#state !== 'open')
@@ -108,71 +111,74 @@ export class BlockingConnection {
     }
   }
 
-  /** Ends our side: the client reads the end of the file. Reading still works. */
+  /** Shuts down the write side, so that the client reads EOF. Reading still works. */
   end(): void {
     this.#check()
     if (this.#state !== 'open') return
     this.#state = 'ended'
-    // ENOTCONN: the client has gone, and needs no end.
+    // ENOTCONN is ignored: the client has already disconnected.
     shutdownWrite(this.#fd)
   }
 
-  /** Resets the connection: the client gets an error, and loses what it has not read yet. */
+  /** Resets the connection (RST). The client gets an error and loses any unread data. */
   reset(): void {
     this.#check()
     this.#state = 'reset'
-    // If this fails, the client has gone.
+    // This fails only if the client has already disconnected.
     resetOnClose(this.#fd)
     this.#rest = nothing
   }
 
-  /** The client's address; undefined for a Unix socket, and if the client has gone. */
+  /** The client's IP address; undefined for a Unix socket or after a disconnect. */
   get remoteAddress(): string | undefined {
     return this.#addresses?.remote.host || undefined
   }
 
-  /** The client's port; undefined for a Unix socket, and if the client has gone. */
+  /** The client's port; undefined for a Unix socket or after a disconnect. */
   get remotePort(): number | undefined {
     return this.#addresses?.remote.port || undefined
   }
 
-  /** The address that the client has connected to; undefined for a Unix socket, and if the client has gone. */
+  /**
+   * The IP address that the client connected to; undefined for a Unix socket or after a disconnect.
+   */
   get localAddress(): string | undefined {
     return this.#addresses?.local.host || undefined
   }
 
-  /** The port that the client has connected to. */
+  /** The port that the client connected to. */
   get localPort(): number | undefined {
     return this.#addresses?.local.port || undefined
   }
 
   /**
-   * The descriptor, for libraries in other languages. It is non-blocking, and belongs to the connection: do not close it.
+   * The file descriptor, for native libraries. It is non-blocking and owned by the connection: do
+   * not close it.
    */
   get fd(): number {
     this.#check()
     return this.#fd
   }
 
-  /** Ends our side, so that `using` works. */
+  /** Calls `end()`, for `using` declarations. */
   [Symbol.dispose](): void {
     if (this.#state !== 'closed') this.end()
   }
 
-  /** Called by the kid behind a proxy: puts back what was read and is the client's. */
+  /** Puts back the client's bytes that were read along with the PROXY header. Called by the kid. */
   unshift(bytes: Buffer): void {
     this.#rest = bytes
   }
 
   /**
-   * Called by the kid when the handler is done. Nothing works after that. Returns whether the client may still be sending,
-   * so that the rest must be read before the connection closes.
+   * Called by the kid when the handler is done; any later call throws. Returns true if the client
+   * may still be sending, in which case the socket must be drained before it is closed.
    */
   complete(): boolean {
     const { length } = this.#rest
     const mayCome = this.#state !== 'reset' && !this.#clientHasEnded
     this.#state = 'closed'
-    // The usual client has sent all that it had to say. Unread bytes would reset the connection when it closes.
+    // Closing a socket with unread bytes resets the connection. Usually there are none.
     return mayCome && (length > 0 || read(this.#fd, piece) > 0)
   }
 
@@ -192,7 +198,7 @@ export class BlockingConnection {
     return taken
   }
 
-  /** Reads from the kernel; an empty Buffer at the end of the file. */
+  /** Blocks until the socket has data. Returns an empty Buffer at EOF. */
   #receive(until: number): Buffer {
     this.#check()
     if (this.#state === 'reset') throw new Error('read: this connection was reset')
@@ -207,7 +213,7 @@ export class BlockingConnection {
     }
   }
 
-  /** A call has failed. Waits until it can be tried again, or throws. */
+  /** Handles a failed read or write: waits until it can be retried, or throws. */
   #waitAfter(result: number, what: 'readable' | 'writable', until: number): void {
     const code = errnoName(result)
     if (code === 'EINTR') return
@@ -216,7 +222,7 @@ export class BlockingConnection {
       throw new ConnectionError(code, `${verb} the client failed: ${code}`)
     }
     const left = until - performance.now()
-    // The kernel's clock may be a little early: one more try ends the wait.
+    // poll(2) may time out slightly early, so round up.
     const wait = Math.min(Math.ceil(Math.max(0, left)), 2 ** 31 - 1)
     if (left <= 0 || waitUntil(this.#fd, what, wait) === 'late') {
       const did = what === 'readable' ? 'sent' : 'read'

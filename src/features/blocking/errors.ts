@@ -1,12 +1,15 @@
-/** What a blocking connection throws if its client is at fault. Handlers may catch it; the kid does otherwise. */
+/**
+ * Errors that a blocking connection throws when the client is at fault. The kid catches them if the
+ * handler does not.
+ */
 
 import { knowInEveryCopy } from '../../every-copy.js'
 
-/** The client has gone, or does not keep to the handler's rules. */
+/** The client disconnected or violated the handler's protocol. */
 export class ConnectionError extends Error {
   /**
-   * The name of an errno, such as ECONNRESET or EPIPE; or ENDED (the client has ended its side too early), TOO_LONG (a line)
-   * or TIMEOUT.
+   * An errno name such as ECONNRESET or EPIPE, or one of ENDED (early EOF), TOO_LONG (line too
+   * long) and TIMEOUT.
    */
   readonly code: string
 

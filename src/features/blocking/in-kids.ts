@@ -1,4 +1,4 @@
-/** A handler module that blocks: it serves one connection after another. */
+/** Loads a blocking handler module, which serves one connection at a time. */
 
 import type { KidFeature, Serving } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'

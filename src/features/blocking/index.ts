@@ -1,4 +1,4 @@
-/** The public API for blocking handlers: re-exports, nothing else. */
+/** The public API for blocking handlers. Only re-exports. */
 
 export { BlockingConnection } from './connection.js'
 export { ConnectionError, ConnectionTimeout } from './errors.js'

@@ -1,4 +1,4 @@
-/** Serves connections with a blocking handler, one at a time. Used by kids with the option `blocking`. */
+/** Serves connections with a blocking handler, one at a time (option `blocking`). */
 
 import { reasonOf } from '../../errors.js'
 import type { HeldEvents, Serve } from '../../kid/kernel/contract.js'
@@ -11,15 +11,15 @@ import { BlockingConnection } from './connection.js'
 import { ConnectionError } from './errors.js'
 
 /**
- * Serves one connection. The connection ends when the handler has returned, or when the promise that it has returned has
- * settled. If the handler throws or rejects, the kid logs the error, ends the connection and goes on.
+ * Serves one connection, which ends when the handler returns or its promise settles. If the handler
+ * throws or rejects, the kid logs the error, closes the connection and continues.
  */
 export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
 
-/** Reads and drops the rest of a connection whose client still sends, so that the client gets its whole answer. */
+/** Lingering close: discards what the client still sends, so that no RST destroys the response. */
 const ending: Handling = { handler: (socket) => socket.end(), halfOpen: 'on', tell: () => {} }
 
-/** Lets a handler serve connections one after another, also if it is asynchronous. */
+/** Runs the handler for one connection at a time, even if it is asynchronous. */
 export function oneByOne(handler: BlockingHandler): Serve {
   const waiting: (() => void)[] = []
   let isTaken = false
@@ -48,7 +48,7 @@ export function oneByOne(handler: BlockingHandler): Serve {
     const fail = (error: unknown) => {
       const { log } = kid
       if (isOver) return
-      // Any client can cause this, so it must not fill the log.
+      // Any client can cause this, so log it at debug level only.
       if (error instanceof ConnectionError) {
         log.debug(`the connection has ended: ${reasonOf(error)}`)
       } else log.error({ err: error }, 'the handler failed; its connection is closed')
@@ -85,7 +85,9 @@ export function oneByOne(handler: BlockingHandler): Serve {
         connection.reset()
         end()
       },
-      /** Only an asynchronous handler gives the kid time for this. */
+      /**
+       * Runs only with an asynchronous handler, because a synchronous one blocks the event loop.
+       */
       look() {
         if (!isOver && pollEnd(fd) === 'gone') events?.clientGone()
       },

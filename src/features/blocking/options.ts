@@ -1,4 +1,4 @@
-/** The option for handlers that block. */
+/** Defines the option `blocking`. */
 
 import { choice } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'

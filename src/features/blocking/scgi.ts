@@ -1,4 +1,7 @@
-/** Serves SCGI with a blocking handler: one request a connection, its body and its response as files. */
+/**
+ * SCGI for blocking handlers: one request per connection, with file-like objects for the body and
+ * the response.
+ */
 
 import { format } from 'node:util'
 import type { Kid } from '../../kid/kernel/handler/handler.js'
@@ -11,13 +14,17 @@ import type { BlockingConnection } from './connection.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 import type { BlockingHandler } from './one-by-one.js'
 
-/** The response is gathered up to this size, in bytes, so that a page of many small writes is one packet. */
+/**
+ * Output is buffered up to this size, so that a page made of many small writes goes out in one
+ * piece.
+ */
 const gathered = 65_536
 
 /**
- * Answers one request. `bodySize` is CONTENT_LENGTH, and `input` has exactly that many bytes. Write the response to `output` as
- * a CGI program prints it: header lines, an empty line, content. If you throw before the first 64 KiB are written, the
- * answer is `Status: 500`; later, the connection is reset. The parameters are those of `produce` in Python's scgi server.
+ * Handles one request. `bodySize` is CONTENT_LENGTH, and `input` has exactly that many bytes. Write
+ * the response to `output` as a CGI program would: header lines, an empty line, then the content.
+ * If you throw before the first 64 KiB are written, the response is `Status: 500`; after that, the
+ * connection is reset. The parameters match `produce` in Python's scgi server.
  */
 export type BlockingProduce = (
   env: ScgiEnv,
@@ -27,16 +34,16 @@ export type BlockingProduce = (
   kid: Kid,
 ) => unknown
 
-/** The body of a request as a file. Each call waits for the client. */
+/** The request body as a file-like object with blocking reads. */
 export class RequestInput {
   readonly #connection: BlockingConnection
   readonly #limits: ScgiLimits
-  /** When the request counts as begun. */
+  /** The start of `requestTimeout`, moved forward as body bytes arrive. */
   #since: number
   #rest: Buffer
   #missing: number
 
-  /** `came`: what has come with the header. `since`: when the request has begun. */
+  /** `initialBytes` is the part of the body that was read along with the header. */
   constructor(
     connection: BlockingConnection,
     size: number,
@@ -52,8 +59,8 @@ export class RequestInput {
   }
 
   /**
-   * Reads `size` bytes, or all that are left. Returns fewer only at the end of the body, and there an empty Buffer. Throws
-   * ConnectionError if the client ends before its body does, or is too slow.
+   * Reads `size` bytes, or the rest of the body. Returns fewer only at the end of the body, and
+   * then an empty Buffer. Throws ConnectionError on an early EOF or a timeout.
    */
   read(size = Number.POSITIVE_INFINITY): Buffer {
     const pieces = [this.#rest]
@@ -76,13 +83,13 @@ export class RequestInput {
   }
 }
 
-/** The response as a file. */
+/** The response as a buffered, file-like object. */
 export class ResponseOutput {
   readonly #connection: BlockingConnection
   readonly #sendTimeout: number
   #pieces: Uint8Array[] = []
   #length = 0
-  /** Whether the client has got a part of the response. */
+  /** Whether any part of the response has been sent. */
   begun = false
 
   constructor(connection: BlockingConnection, sendTimeout: number) {
@@ -90,7 +97,10 @@ export class ResponseOutput {
     this.#sendTimeout = sendTimeout
   }
 
-  /** Writes bytes, or text as UTF-8. The client gets them when 64 KiB have gathered, at `flush`, or when you return. */
+  /**
+   * Writes bytes, or a string as UTF-8. Data is sent when 64 KiB are buffered, on `flush`, or when
+   * the handler returns.
+   */
   write(data: Uint8Array | string): void {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data
     this.#pieces.push(bytes)
@@ -98,7 +108,10 @@ export class ResponseOutput {
     if (this.#length >= gathered) this.flush()
   }
 
-  /** Sends what has gathered. Throws ConnectionError if the client has gone, or takes nothing for `sendTimeout`. */
+  /**
+   * Sends the buffered data. Throws ConnectionError if the client has disconnected or reads nothing
+   * for `sendTimeout`.
+   */
   flush(): void {
     if (this.#length === 0) return
     const bytes = Buffer.concat(this.#pieces)
@@ -110,11 +123,11 @@ export class ResponseOutput {
   }
 }
 
-/** What a CGI-like function gets beside the environment. */
+/** The input and output of a CGI-like function. */
 export interface CgiFiles {
   /** The body of the request. */
   readonly stdin: RequestInput
-  /** Formats its values as `console.log` does, and writes a line to the client. */
+  /** Formats the values like `console.log` and writes the line to the client. */
   print(...values: unknown[]): void
 }
 
@@ -131,7 +144,7 @@ export function produceCgiLike(
   }
 }
 
-/** Makes a handler of connections from one of requests. */
+/** Wraps an SCGI request handler as a connection handler. */
 export function blockingScgi(produce: BlockingProduce, limits: ScgiLimits): BlockingHandler {
   return (connection, kid) => {
     const begun = performance.now()
@@ -143,7 +156,8 @@ export function blockingScgi(produce: BlockingProduce, limits: ScgiLimits): Bloc
       const { env, contentLength, rest } = header
       const input = new RequestInput(connection, contentLength, rest, begun, limits)
       const returned = produce(env, contentLength, input, output, kid)
-      // Most handlers return no promise. Then the next connection needs no turn of the event loop.
+      // Most handlers are synchronous, and then the next connection need not wait for the event
+      // loop.
       if (isPromise(returned)) return returned.then(() => output.flush()).then(undefined, fail)
       output.flush()
     } catch (error) {
@@ -153,7 +167,10 @@ export function blockingScgi(produce: BlockingProduce, limits: ScgiLimits): Bloc
   }
 }
 
-/** The request has failed. Throws a client's error again, so that it is logged as such. */
+/**
+ * Sends an error response, or resets the connection if the response has started. Rethrows client
+ * errors, so that the caller logs them at debug level.
+ */
 function refuse(
   error: unknown,
   connection: BlockingConnection,
@@ -172,7 +189,7 @@ function statusOf(error: unknown): 400 | 408 | 500 {
   return error instanceof ConnectionError ? 400 : 500
 }
 
-/** Returns undefined if the client has left without a word. */
+/** Returns undefined if the client closed the connection without sending anything. */
 function readHeader(connection: BlockingConnection, limits: ScgiLimits, begun: number) {
   const parser = new HeaderParser(limits)
   const until = begun + Math.min(limits.headersTimeout, limits.requestTimeout)
@@ -187,7 +204,7 @@ function readHeader(connection: BlockingConnection, limits: ScgiLimits, begun: n
   }
 }
 
-/** Limits the next call, so that all calls together end in time. */
+/** Sets the timeout of the next read or write to the time left until the deadline. */
 function limitNextCall(connection: BlockingConnection, until: number): void {
   connection.timeout = Math.max(1, until - performance.now())
 }
