@@ -1,4 +1,4 @@
-/** A program for each connection. */
+/** Runs a program for each connection, like inetd. */
 
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'

@@ -1,15 +1,17 @@
-/** The environment variables that tell a program about its connection, by the UCSPI conventions. Used by `program.ts`. */
+/**
+ * The UCSPI environment variables that describe a connection to a program. Used by `program.ts`.
+ */
 
 import { plain, visible } from '../../system/sockets/client-name.js'
 import type { ConnectionEnds } from '../../system/sockets/connection-ends.js'
 
 /**
- * Variables that a program must not inherit: it would take them for its own connection's, or they are between parent and
- * kid.
+ * Variables that a program must not inherit: stale connection details, and those that the parent
+ * sets for the kid.
  */
 const withheld = /^(PREFORKD_|LISTEN_|PROTO$|(TCP6?|UNIX)(LOCAL|REMOTE))/
 
-/** The environment that all programs of a kid share: the kid's own without the variables above. */
+/** The kid's own environment without those variables, shared by all its programs. */
 export function commonEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !withheld.test(name)))
 }

@@ -1,4 +1,7 @@
-/** Runs a program for each connection, as inetd and tcpserver do. The socket is the program's input and output. */
+/**
+ * Runs a program for each connection, like inetd and tcpserver. The socket is the program's stdin
+ * and stdout.
+ */
 
 import type { ChildProcess } from 'node:child_process'
 import { reasonOf } from '../../errors.js'
@@ -16,10 +19,10 @@ import { nameClient } from '../../system/sockets/client-name.js'
 import { connectionEnds } from '../../system/sockets/connection-ends.js'
 import { commonEnvironment, connectionEnvironment } from './program-environment.js'
 
-/** When a connection must end, its program has this long, in milliseconds, from SIGTERM to SIGKILL. */
+/** Time between SIGTERM and SIGKILL when a connection is dropped. */
 const killAfter = 500
 
-/** The exit status of the launcher, the shell and env(1) if a program cannot be executed or does not exist. */
+/** Exit codes by which the launcher, the shell and env(1) report a failed exec. */
 const cannotStart: Readonly<Record<number, string>> = {
   126: 'it is not executable',
   127: 'the command was not found',
@@ -28,7 +31,7 @@ const cannotStart: Readonly<Record<number, string>> = {
 /** A command line for the shell, or a program and its arguments. */
 export type ProgramCommand = string | readonly string[]
 
-/** A program that runs, and everything it has started in its group. */
+/** A running program, including the rest of its process group. */
 interface Running {
   readonly ended: Promise<void>
   kill(): void
@@ -41,15 +44,15 @@ interface Running {
 export function prepareProgram(command: ProgramCommand): Serving {
   findLauncher()
   const running = new Set<Running>()
-  // Ends the programs however the kid ends. Only SIGKILL runs no exit handler; on Linux the kernel then signals the
-  // programs.
+  // Kill the programs however the kid exits. Only SIGKILL skips this handler, and then Linux sends
+  // them the parent death signal.
   process.once('exit', () => {
     for (const program of running) program.kill()
   })
   return {
     serve: serveBy(command, running),
-    // After a quick stop the kid exits as soon as this settles. So wait until every program has ended, if need be by
-    // SIGKILL.
+    // After a quick stop the kid exits as soon as this settles, so wait until every program has
+    // exited or been killed.
     hooks: { teardown: () => Promise.all([...running].map((program) => program.ended)) },
   }
 }
@@ -77,31 +80,31 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
         failed(`${how}, which means that ${why}`)
         return
       }
-      // A client that leaves early ends its program with SIGPIPE. That is normal, and clients must not be able to fill the
-      // log.
+      // A client that disconnects early kills its program with SIGPIPE. That is normal, and clients
+      // must not be able to flood the log.
       const level = code === 0 || signal === 'SIGPIPE' ? 'debug' : 'warn'
       kid.log[level](`the program for ${client} ended: ${how}`)
     }
-    /** Starts the program before it returns. Settles when that has ended. */
+    /** Spawns the program synchronously. Settles when it has exited. */
     const run = async () => {
       const ends = connectionEnds(fd)
       if (ends === 'gone') return
       client = nameClient(ends)
-      // Programs expect reads and writes to block. The flag is shared by all copies of the descriptor.
+      // Programs expect blocking I/O. O_NONBLOCK is shared by all copies of the descriptor.
       setNonBlocking(fd, false)
       const launch = { descriptors: 3, umask: undefined, chdir: undefined, reads: [] }
       const words = launchArguments({ ...launch, identity: undefined }, ...wordsOf(command))
       const started = startProcess(findLauncher(), words, {
         env: launchEnvironment({ ...env, ...connectionEnvironment(ends) }),
         stdio: [fd, fd, 2],
-        // The program gets a session of its own, so that its whole group can be ended.
+        // A new session, so that the whole process group can be signalled.
         detached: true,
       })
       child = started
       await new Promise<void>((resolve, reject) => {
         whenNotStarted(started, reject)
         started.once('exit', (code, signal) => {
-          // The group may still have processes. End them now, before another group can get the same number.
+          // Kill the rest of the group now, before its id can be reused.
           if (killing !== undefined) kill()
           say(code, signal)
           resolve()
@@ -112,7 +115,8 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
     return {
       start(events) {
         const ended = run().catch((error) => failed(reasonOf(error)))
-        // From here on only the program has the descriptor. The connection ends when the program does.
+        // Only the program holds the socket from here on, so the connection closes when the program
+        // exits.
         close(fd)
         const program = { ended, kill }
         running.add(program)
@@ -126,7 +130,7 @@ function serveBy(command: ProgramCommand, running: Set<Running>): Serve {
       get client() {
         return client
       },
-      /** First by SIGTERM, then by SIGKILL. */
+      /** Sends SIGTERM, then SIGKILL after a grace period. */
       destroy() {
         if (killing !== undefined) return
         killing = setTimeout(kill, killAfter)
@@ -141,7 +145,7 @@ function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
   try {
     process.kill(-pid, signal)
   } catch (error) {
-    // ESRCH: all have ended. EPERM: the rest now run as another user, so we may not signal them.
+    // ESRCH: the whole group has exited. EPERM: the remaining processes run as another user.
     if (!['ESRCH', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
   }
 }
