@@ -1,15 +1,15 @@
-/** Explains in one sentence why a user's file does not load, where the error of Node.js does not help. */
+/** Turns confusing module loader errors into one sentence with the cause and a remedy. */
 
 import { readFileSync } from 'node:fs'
 
-/** What Node.js says if an imported file or package is missing: its name, and the file that imports it. */
+/** Matches Node's error for a missing module. Captures the module and the file that imports it. */
 const notFound =
   /^Cannot find (?:module|package) '(.+?)'(?: imported from |\nRequire stack:\n- )(.+)$/m
 
-/** What Node.js says of a file that begins as an ES module does, but has the name of another. */
+/** Matches Node's errors for an ES module that is loaded as CommonJS. */
 const asCommonJs = /^(Unexpected token 'export'|Cannot use import statement outside a module)/
 
-/** The cause and a remedy; undefined if the error is of another kind. */
+/** Returns the cause and a remedy, or undefined for an unrecognized error. */
 export function whyNotLoaded(error: unknown): string | undefined {
   if (!(error instanceof Error)) return undefined
   const [, missing, importer = ''] = notFound.exec(error.message) ?? []
@@ -30,7 +30,7 @@ export function whyNotLoaded(error: unknown): string | undefined {
   return undefined
 }
 
-/** `:` and the line; empty if the import is not written there as a word. */
+/** Returns `:LINE` for the import statement, or an empty string if it cannot be found. */
 function lineOfImport(missing: string, importer: string): string {
   const name = missing.slice(missing.lastIndexOf('/') + 1)
   try {

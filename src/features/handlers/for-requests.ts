@@ -1,9 +1,11 @@
-/** Says whether a handler was written for HTTP requests. Asked when it has failed with a connection. */
+/** Detects a handler that was written for HTTP requests instead of sockets. */
 
-/** `(req, res) =>`, `async function app(request, response, next) {`. */
+/** Matches `(req, res) =>` and `async function app(request, response, next) {`. */
 const takesRequest = /^(async\b\s*)?(function\b[^(]*)?\(?\s*_?req(uest)?\s*,\s*_?res(ponse)?\s*[,)]/
 
-/** Only the names of the parameters tell: a function for requests may fail in any way if it gets a socket. */
+/**
+ * Goes by the parameter names, because an HTTP handler that is given a socket can fail in any way.
+ */
 export function isForRequests(handler: (...args: never[]) => unknown): boolean {
   return takesRequest.test(String(handler))
 }

@@ -1,8 +1,13 @@
-/** Tells a real failure from work that stopped because its client has gone. Used when a handler or an app fails. */
+/**
+ * Distinguishes real handler failures from work that was aborted because the client disconnected.
+ */
 
 import type { Kid } from '../../kid/kernel/handler/handler.js'
 
-/** Whether `kid.gone` caused this error. Such errors are not logged as errors: clients could fill the log with them. */
+/**
+ * Whether the signal `kid.gone` caused this error. It is not logged as an error, or clients could
+ * flood the log.
+ */
 export function isOfGone(error: unknown, kid: Kid): boolean {
   return error instanceof Error && error.name === 'AbortError' && kid.gone?.aborted === true
 }

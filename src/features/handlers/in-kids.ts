@@ -1,4 +1,4 @@
-/** Handler modules: loads one, and gives it a socket for each connection. */
+/** Loads a handler module and calls it with a socket for each connection. */
 
 import { KidError } from '../../errors.js'
 import type { Handler, Kid, LoadedModule } from '../../kid/kernel/handler/handler.js'
@@ -16,7 +16,7 @@ export function attach(kid: OwnKid): KidFeature | undefined {
   return serves.kind === 'handler' ? { serve: () => serveModule(kid, serves) } : undefined
 }
 
-/** Loads the handler module. Throws KidError with one sentence. */
+/** Loads the handler module. Throws KidError with a one-line message. */
 async function serveModule(kid: OwnKid, { path, protocol }: ServesModule): Promise<Serving> {
   const { allowHalfOpen, tcpKeepAlive, logLevel } = kid.inheritance.settings
   const module = await loadModule(path)
@@ -29,7 +29,7 @@ async function serveModule(kid: OwnKid, { path, protocol }: ServesModule): Promi
   const { server, end } = spoken
   const handling = {
     handler: await kid.behindFeatures(spoken.handler, spoken),
-    // In HTTP and SCGI a client that has ended its side still wants the response.
+    // In HTTP and SCGI, a client that half-closes still expects the response.
     halfOpen: speaker === undefined ? halfOpenOf(allowHalfOpen, module) : 'on',
     tell: tellerOf(logLevel),
     tcpKeepAlive,
@@ -39,7 +39,7 @@ async function serveModule(kid: OwnKid, { path, protocol }: ServesModule): Promi
   return { serve, end, hooks: module, ...(httpAt && { httpAt }) }
 }
 
-/** For plain connections the module decides. */
+/** For plain TCP, the module's `allowHalfOpen` export overrides the option. */
 function halfOpenOf(
   given: KidSettings['allowHalfOpen'],
   { allowHalfOpen }: LoadedModule,

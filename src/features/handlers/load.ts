@@ -1,4 +1,4 @@
-/** Loads what a user's file exports, and finds out what serves it. Used once, when a kid starts. */
+/** Imports the user's module at kid startup, validates its exports and detects its protocol. */
 
 import { pathToFileURL } from 'node:url'
 import { firstLine, KidError } from '../../errors.js'
@@ -9,8 +9,8 @@ import { whyNotLoaded } from './failures.js'
 import { isForRequests } from './for-requests.js'
 
 /**
- * Imports a handler module and checks its exports, except the default export, which depends on the protocol. Throws
- * KidError: one sentence that names the file and the fault.
+ * Imports a handler module and validates all exports except the default one, which depends on the
+ * protocol. Throws a KidError that names the file and the problem.
  */
 export async function loadModule(path: string): Promise<LoadedModule> {
   const exported = exportsOf(await load(path))
@@ -39,12 +39,15 @@ export async function loadModule(path: string): Promise<LoadedModule> {
   return exported as unknown as LoadedModule
 }
 
-/** `GET /path`, without a body. */
+/** Whether the value is a list of strings such as `GET /path`. */
 function isRequests(value: unknown): boolean {
   return Array.isArray(value) && value.every((each) => /^[A-Z]+ \/[!-~]*$/.test(String(each)))
 }
 
-/** The default export of a module whose protocol needs a function. Throws KidError. */
+/**
+ * Returns the default export, for protocols that need a function. Throws KidError if it is anything
+ * else.
+ */
 export function functionOf(module: LoadedModule, path: string): (...args: never[]) => unknown {
   if (isApp(module.default)) {
     throw new KidError(`handler ${path} exports an HTTP app, which needs --protocol http`)
@@ -60,19 +63,19 @@ export function functionOf(module: LoadedModule, path: string): (...args: never[
   )
 }
 
-/** What Node.js gives for a CommonJS module that exports nothing. */
+/** A CommonJS module without exports is imported as an empty object. */
 function isEmpty(exported: unknown): boolean {
   return typeof exported === 'object' && exported !== null && Object.keys(exported).length === 0
 }
 
-/** What serves a default export that says nothing of a protocol; undefined if nothing does. */
+/** Guesses the protocol from a default export. Returns undefined if it cannot be served. */
 export function protocolOf(exported: unknown): Protocol | undefined {
   if (isApp(exported)) return 'http'
   if (typeof exported !== 'function') return undefined
   return isForRequests(exported as () => unknown) ? 'http' : 'tcp'
 }
 
-/** Apps of Express, Fastify and Koa, and servers of node:http, have `listen`; those of Hono have `fetch`. */
+/** Express, Fastify and Koa apps and node:http servers have `listen`; Hono apps have `fetch`. */
 function isApp(exported: unknown): boolean {
   const { listen, fetch, callback } = (exported ?? {}) as Record<string, unknown>
   return [listen, fetch, callback].some((method) => typeof method === 'function')
@@ -83,7 +86,8 @@ async function load(path: string): Promise<unknown> {
   try {
     return await import(url)
   } catch (error) {
-    // Not asked before, because a loader may find a file by another name.
+    // Checked only after the import fails, because a custom loader may resolve the path to another
+    // file.
     const why = whyUnreadable(path)
     if (why !== undefined) throw new KidError(`handler ${path} ${why}`)
     const explained = whyNotLoaded(error)
@@ -92,14 +96,16 @@ async function load(path: string): Promise<unknown> {
   }
 }
 
-/** A CommonJS module appears as `default`; its own exports are inside. */
+/**
+ * Returns a module's exports, unwrapping the `default` under which a CommonJS module is imported.
+ */
 export function exportsOf(module: unknown): Record<string, unknown> {
   const namespace = module as Record<string, unknown>
   const inner = namespace.default
   if (typeof inner === 'object' && inner !== null && 'default' in inner) {
     return inner as Record<string, unknown>
   }
-  // module.exports = function handle () {}, with handle.setup beside it
+  // CommonJS: `module.exports = function handle () {}`, with hooks such as `handle.setup`.
   if (typeof inner === 'function') return { ...inner, ...namespace, default: inner }
   return namespace
 }

@@ -1,71 +1,78 @@
-/** The socket of an accepted connection, as handlers get it. It reports its end even if its listeners are removed. */
+/**
+ * The `net.Socket` subclass that handlers get. It reports its end to its owner even if all
+ * listeners are removed.
+ */
 
 import { Socket } from 'node:net'
 
 /**
- * What happens to a socket on its way to its end:
- * - `ended`: we have ended our side, so nothing more will be written. May come more than once.
- * - `clientEnded`: the client has ended its side, and everything was read. Comes before the listeners for `end`.
- * - `finished`: the kernel has everything that was written, and our end too.
- * - `closed`: the socket has closed. Comes after the listeners for `close`.
+ * The stages of a closing socket:
+ * - `ended`: `end()` was called. May be reported more than once.
+ * - `clientEnded`: the client's FIN arrived and all data was read. Precedes the `end` listeners.
+ * - `finished`: all data and our FIN were handed to the kernel.
+ * - `closed`: the socket has closed. Follows the `close` listeners.
  */
 export type SocketChange = 'ended' | 'clientEnded' | 'finished' | 'closed'
 
-/** Whom a socket belongs to. It hears of changes by no event listeners, because programs remove those (smtp-server does, at STARTTLS). */
+/**
+ * The owner of a socket. It is called directly, because apps may remove event listeners
+ * (smtp-server does at STARTTLS). Older copies of preforkd/http call these methods too.
+ */
 export interface SocketOwner {
   hear(change: SocketChange): void
-  /** The socket failed, and it has no listener for `error`. */
+  /** Called for an `error` event that has no listener. */
   failed(error: Error): void
-  /** The client speaks TLS, and the handler gets `socket`, which decrypts. From now on, that one has this owner. */
+  /** The TLS handshake is done, and the owner now owns `socket`, which decrypts. */
   continuesIn?(socket: ConnectionSocket): void
-  /** A client that was silent has sent these bytes. Returns whether more may come. */
+  /** Called with the first bytes after an idle period. Returns whether to keep reading. */
   speaks?(bytes: unknown): boolean
 }
 
-/** What a server of the program may want of its sockets. Node.js does not document the second name. */
+/** Socket options taken from the app's server. `pauseOnCreate` is undocumented in Node.js. */
 export interface SocketSettings {
   readonly highWaterMark?: number
   readonly pauseOnCreate?: boolean
 }
 
 /**
- * A `net.Socket` on an accepted descriptor. The socket owns the descriptor from now on. It differs from any other
- * `net.Socket`:
- * - If the client has reset the connection, the error has a stack of one line. The other lines would only name functions of
- *   Node.js, and writing them takes a kid about 9 us. Health checks of load balancers often end connections this way.
- * - An error without a listener goes to `owner`. It is not an uncaught exception.
- * - `destroySoon` ends our side and drops what the client still sends. Unread bytes would reset the connection, and the
- *   client could lose the answer. `owner` limits how long this lasts; without `owner` it works as in Node.js.
+ * A `net.Socket` that owns an accepted descriptor. Differences from a plain socket:
+ * - An ECONNRESET error has a one-line stack. The other frames are Node.js internals and take about
+ *   9 us to format, and health checks of load balancers often end with a reset.
+ * - An error without a listener goes to `owner` instead of becoming an uncaught exception.
+ * - `destroySoon` half-closes and discards further input, because closing with unread bytes sends
+ *   an RST that can destroy the response. `owner` limits how long that lasts; without one, the
+ *   method works as in Node.js.
  *
- * Throws what `net.Socket` throws: ERR_INVALID_FD_TYPE if the descriptor is neither a socket nor a pipe.
+ * Like `net.Socket`, throws ERR_INVALID_FD_TYPE if the descriptor is neither a socket nor a pipe.
  */
 export class ConnectionSocket extends Socket {
-  /** The socket's descriptor. After the socket is destroyed, the number may belong to another file. */
+  /** Valid only until the socket is destroyed; after that the number may be reused. */
   readonly fd: number
   owner: SocketOwner | undefined
-  /** The client has ended its side. Bytes that it sent before may still be unread. */
+  /** Whether the client's FIN has arrived. Earlier bytes may still be unread. */
   clientHasEnded = false
-  /** What the end of the client's side means. A protocol that needs another meaning sets it here. */
+  /** How to react to the client's FIN (see `HalfOpen`). Protocols may override it. */
   halfOpen: 'auto' | 'on' | 'off' = 'off'
-  /** How many more bytes may come and be dropped; undefined while nothing is dropped. */
+  /** How many more incoming bytes may be discarded; undefined unless input is being discarded. */
   mayDrop: number | undefined
-  /** The client will send nothing after our end, so `destroySoon` need not wait for it. */
+  /** The client will send nothing more, so `destroySoon` need not wait for its FIN. */
   expectsNothing = false
-  /** The client is silent. Its next bytes go to `owner`, and not to who reads the socket. */
+  /** The connection is idle. Its next bytes go to `owner` instead of the socket's readers. */
   isSilent = false
-  /** Until when the socket may linger, by `performance.now`. */
+  /** Deadline of the lingering close, on the `performance.now()` clock. */
   lingersUntil = 0
   /**
-   * Called when the client closes or resets the connection, before Node.js reacts. If it returns
-   * true, Node.js learns of the end only when `resume` is called.
+   * Called on the client's FIN or RST, before Node.js handles it. Returning true hides the event
+   * from Node.js until `resume` is called.
    */
   holdsEnd: ((resume: () => void) => boolean) | undefined
 
   constructor(fd: number, settings?: SocketSettings) {
     /*
-     * Node.js copies these options and adds the last four if they are missing. Each copy then gets a hidden class of its
-     * own, and V8 looks up each of the twenty options on a slow path: 33 us more for each connection (Node.js 20). If a
-     * later Node.js obeys `emitClose`, remove it; a test in test/handlers waits for 'close' and would fail.
+     * Node.js copies these options and adds the last four if they are missing. Each copy then gets
+     * its own hidden class, and V8 looks up all twenty options on a slow path: 33 us more per
+     * connection (Node.js 20). If a later Node.js honors `emitClose`, remove it; a test that waits
+     * for 'close' would fail.
      */
     const options = {
       fd,
@@ -80,40 +87,41 @@ export class ConnectionSocket extends Socket {
     this.fd = fd
   }
 
-  /** Whether something reads from the socket: a listener, a pipe, an iterator or a parser. */
+  /** Whether the socket has a reader: a listener, a pipe, an iterator or a parser. */
   get isRead(): boolean {
     return this.listenerCount('data') > 0 || this.listenerCount('readable') > 0
   }
 
-  /** Stops every reader and drops what comes. After `most` bytes the socket reads no more. */
+  /** Detaches all readers and discards incoming data. Stops reading after `maxBytes`. */
   dropRest(most: number): void {
     this.mayDrop = most
-    // An HTTP parser reads from the handle, not from the stream. It gives the handle back when a `data` listener is added.
+    // The HTTP parser reads from the handle directly, and releases it when a `data` listener is
+    // added.
     this.on('data', nothing)
     this.removeAllListeners('data')
     this.removeAllListeners('readable')
     this.resume()
-    // A parser whose request body nobody reads has stopped the handle. The stream does not know
-    // that, and would wait for its pending read for ever.
+    // If the request body was never read, the parser has stopped the handle. The stream does not
+    // know that, and its pending read would never finish.
     if (!this.clientHasEnded) this._read(0)
   }
 
-  // Streams of Node.js pass a second argument, a callback that is not documented.
+  // Node.js streams pass an undocumented callback as the second argument.
   override destroy(...given: Parameters<Socket['destroy']>): this {
     const [error] = given
     if (isReset(error) && this.holdsEnd?.(() => this.destroy(...given))) return this
     if (isReset(error)) error.stack = String(error)
-    // An error of a system call means that the client is no longer there.
+    // A failed system call means that the client has disconnected.
     if ((error as NodeJS.ErrnoException | undefined)?.syscall !== undefined)
       this.clientHasEnded = true
     return super.destroy(...given)
   }
 
-  // biome-ignore lint/suspicious/noExplicitAny: of all its forms, each goes on as it came
+  // biome-ignore lint/suspicious/noExplicitAny: every overload is forwarded unchanged
   override end(...given: any[]): this {
     const isLate = this.destroyed || this.writableEnded
     super.end(...given)
-    // Node.js drops these bytes without an error.
+    // Node.js would discard this data silently.
     if (isLate && typeof given[0] !== 'function' && given[0] != null) {
       this.owner?.failed(new Error('a response was lost: the connection was already closed'))
     }
@@ -129,7 +137,7 @@ export class ConnectionSocket extends Socket {
     }
   }
 
-  /** Node.js calls `destroySoon` for this. */
+  /** Node.js implements this with `destroySoon`, which must not linger here. */
   override resetAndDestroy(): this {
     this.expectsNothing = true
     return super.resetAndDestroy()
@@ -147,7 +155,7 @@ export class ConnectionSocket extends Socket {
     return super.push(chunk, encoding)
   }
 
-  // biome-ignore lint/suspicious/noExplicitAny: events of all sorts pass here
+  // biome-ignore lint/suspicious/noExplicitAny: forwards events of any type
   override emit(event: string | symbol, ...given: any[]): boolean {
     if (event === 'error' && this.owner !== undefined && this.listenerCount('error') === 0) {
       this.owner.failed(given[0])
@@ -164,7 +172,8 @@ export class ConnectionSocket extends Socket {
 function nothing(): void {}
 
 /**
- * Whether an error is a reset found on reading, as Node.js made it: nothing was added to it, and its stack names no caller.
+ * Whether the error is Node's own ECONNRESET from a read, with no added properties and so no user
+ * frames in its stack.
  */
 function isReset(error: NodeJS.ErrnoException | null | undefined): error is NodeJS.ErrnoException {
   return error?.code === 'ECONNRESET' && error.syscall === 'read' && Object.keys(error).length === 3

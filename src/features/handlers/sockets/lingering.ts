@@ -1,33 +1,41 @@
-/** Waits for clients that still send after their answer. What they send is dropped, within limits, until they end. */
+/**
+ * Lingering close: after the response, discards what the client still sends until it closes or a
+ * limit is reached.
+ */
 
 import { ArraySet } from '../../../kid/kernel/handler/array-set.js'
 import type { ConnectionSocket } from './connection-socket.js'
 
 /**
- * How long, in milliseconds, a client may still send after the kernel has the whole answer. nginx waits 5 s for the next
- * bytes and 30 s in all (`lingering_timeout`, `lingering_time`); Apache waits 2 s (`MAX_SECS_TO_LINGER` is 30).
+ * How long a client may keep sending after the whole response is in the kernel. nginx waits 5 s for
+ * the next bytes and 30 s in total (`lingering_timeout`, `lingering_time`); Apache waits 2 s
+ * (`MAX_SECS_TO_LINGER` is 30).
  */
 export const LINGER_TIME = 2_000
-/** How many bytes are read and dropped after the answer. */
+/** How many bytes are read and discarded after the response. */
 export const LINGER_BYTES = 16 * 1024 * 1024
-/** How many connections of a process may linger at once. One more closes the oldest, since each needs a descriptor. */
+/**
+ * Limit per process, because each lingering socket holds a descriptor. Exceeding it closes the
+ * oldest.
+ */
 export const LINGER_MOST = 256
 
 /*
- * If a socket is closed while it has unread bytes, the connection is reset, and the client may lose the rest of its answer.
- * So what still comes is dropped until the client ends its side too; then Node.js closes the socket.
+ * Closing a socket with unread bytes sends an RST, and the client may lose the rest of the
+ * response. So input is discarded until the client's FIN arrives, and then Node.js closes the
+ * socket.
  *
- * Every socket waits for the same time, so the oldest is always the next, and one timer is enough for all.
+ * All sockets have the same timeout, so the oldest expires first and one timer is enough.
  */
 export class Lingering {
-  /** The socket whose time ends first comes first. */
+  /** Ordered by deadline. */
   readonly #sockets = new ArraySet<ConnectionSocket>()
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Begins to wait, or begins again, after our side has ended. When the time is over, the socket closes. If the kernel does
-   * not have the whole answer yet, only reading stops, because bytes that keep coming must not count as progress;
-   * `finished` then starts the time again.
+   * Starts or restarts the timeout of a socket after `end()`. On expiry the socket is closed. If
+   * the response is not fully flushed yet, only reading stops, so that incoming bytes do not count
+   * as progress; `finished` then restarts the timeout.
    */
   add(socket: ConnectionSocket): void {
     this.#sockets.delete(socket)
@@ -37,7 +45,7 @@ export class Lingering {
     this.#timer ??= setTimeout(() => this.#look(), LINGER_TIME)
   }
 
-  /** The socket has closed. */
+  /** Call this when the socket has closed. */
   remove(socket: ConnectionSocket): void {
     if (!this.#sockets.delete(socket) || this.#sockets.size > 0) return
     clearTimeout(this.#timer)

@@ -1,28 +1,29 @@
-/** The socket of a connection whose client speaks TLS, as handlers get it. Made when the handshake is done. */
+/** Gives a `TLSSocket` the behavior of `ConnectionSocket` once its handshake is done. */
 
 import type { TLSSocket } from 'node:tls'
 import { ConnectionSocket } from './connection-socket.js'
 
-/** A `TLSSocket` that ends and reports its end as a `ConnectionSocket` does. */
+/** A `TLSSocket` that closes and reports to its owner like a `ConnectionSocket`. */
 export type SecureSocket = TLSSocket & ConnectionSocket
 
 /*
- * Node.js makes the socket itself, so it cannot be of a class of ours. It gets the methods of `ConnectionSocket` instead.
- * Those call the methods of `net.Socket` of the same name, and `TLSSocket` has none of its own for them.
+ * Node.js creates the TLSSocket, so it cannot be a subclass. The methods of `ConnectionSocket` are
+ * mixed into its prototype instead. They call the `net.Socket` methods of the same name, which
+ * `TLSSocket` does not override.
  */
 const { constructor: _, ...methods } = Object.getOwnPropertyDescriptors(ConnectionSocket.prototype)
-/** Made from the first of them: few kids need `node:tls`, and it takes long to load. */
+/** Derived from the first TLS socket, because `node:tls` is slow to load and few kids need it. */
 let prototype: object | undefined
 
-/** The addresses that a PROXY header may have changed. */
+/** Socket properties that a PROXY header may have overridden. */
 const addresses = [
   ...['remoteFamily', 'remoteAddress', 'remotePort'],
   ...['localFamily', 'localAddress', 'localPort'],
 ]
 
 /**
- * Has the connection go on in `secure`, which Node.js has put on top of `socket`. `allowHalfOpen`: as of any socket; an app's own
- * server has made up its mind.
+ * Moves the connection's owner and state from `socket` to `secure`, the TLSSocket that wraps it.
+ * Pass `allowHalfOpen` to keep the setting of an app's own server.
  */
 export function continueIn(
   secure: TLSSocket,

@@ -1,18 +1,20 @@
-/** What an app has set for its own server, applied to the server's connections. Used for each connection of such an app. */
+/**
+ * Applies the options of an app's own `net.Server` to the connections that the kid accepts for it.
+ */
 
 import type { BlockList, Server, ServerOpts, Socket } from 'node:net'
 import { getDefaultHighWaterMark } from 'node:stream'
 import type { ConnectionSocket, SocketSettings } from './connection-socket.js'
 
 /**
- * Options of `net.createServer`. Node.js keeps them as properties of the server, which it does not document. There,
- * `keepAliveInitialDelay` is in seconds.
+ * Node.js stores the options of `net.createServer` as undocumented properties of the server, with
+ * `keepAliveInitialDelay` in seconds.
  */
 type WithSettings = Server & Readonly<ServerOpts>
 
 const usual = getDefaultHighWaterMark(false)
 
-/** What the sockets of a server must be made with; undefined if that is nothing special. */
+/** The constructor options for a server's sockets; undefined if they are the defaults. */
 export function socketSettingsOf(server: WithSettings): SocketSettings | undefined {
   const { pauseOnConnect = false, highWaterMark = usual } = server
   if (!pauseOnConnect && highWaterMark === usual) return undefined
@@ -20,8 +22,8 @@ export function socketSettingsOf(server: WithSettings): SocketSettings | undefin
 }
 
 /**
- * After how much silence, in milliseconds, the kernel checks whether a client is still there: 0 if the server leaves that to the
- * kernel, undefined if it wants no check.
+ * The server's TCP keep-alive delay in milliseconds: 0 for the system default, undefined if
+ * keep-alive is off.
  */
 export function tcpKeepAliveOf(server: WithSettings): number | undefined {
   const { keepAlive, keepAliveInitialDelay = 0 } = server
@@ -33,7 +35,7 @@ function applySettings(server: WithSettings, socket: ConnectionSocket): void {
   socket.allowHalfOpen = allowHalfOpen
   socket.halfOpen = allowHalfOpen ? 'on' : 'off'
   if (noDelay) socket.setNoDelay(true)
-  // As with any socket of a server, although Node.js does not document it.
+  // Node.js sets the undocumented `socket.server` on every accepted socket.
   Object.assign(socket, { server })
 }
 

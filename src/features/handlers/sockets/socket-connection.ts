@@ -1,4 +1,7 @@
-/** A connection served by a handler that gets sockets, from the handler's call until nothing of the connection is left. */
+/**
+ * The lifecycle of a connection that a socket handler serves, from the handler call until the
+ * socket has closed.
+ */
 
 import type { Server } from 'node:net'
 import { setInterval } from 'node:timers'
@@ -15,25 +18,28 @@ import { LINGER_BYTES, lingering } from './lingering.js'
 import { socketSettingsOf, tcpKeepAliveOf } from './server-settings.js'
 
 /**
- * What happens when the client ends its side.
- * - `on`: nothing; the handler must end our side.
- * - `off`: as in plain Node.js, our side ends once everything was read.
- * - `auto`: as `on` while the handler's promise is pending, so that it can still answer, and while something is piped to
- *   the client. Otherwise as `off`. Also as `off` if the handler waits for the socket to close, since it could wait for
- *   ever.
+ * What happens when the client half-closes:
+ * - `on`: nothing; the handler must call `end()`.
+ * - `off`: as in plain Node.js, our side ends once all data has been read.
+ * - `auto`: like `on` while the handler's promise is pending or a stream is piped to the socket, so
+ *   that it can still respond. Otherwise like `off`, and also if the handler is waiting for
+ *   `close`, which would never come.
  */
 export type HalfOpen = 'auto' | 'on' | 'off'
 
-/** How long, in milliseconds, a client may be silent after our end while something still reads the socket. */
+/** Idle timeout of a socket that still has a reader after our side has ended. */
 export const SILENCE = 30_000
 /**
- * How long, in milliseconds, a handler may still work for a client that has gone. After that the handler has forgotten it.
+ * How long a handler may keep a connection after its client has disconnected. After that it counts
+ * as leaked.
  */
 export const FORGOTTEN = 30_000
-/** The same if the client had sent nothing. There is no work to do then: health checks connect and leave. */
+/**
+ * The same timeout if the client never sent anything, as with health checks that connect and close.
+ */
 export const NOTHING_SAID = 1_000
 
-/** Why preforkd ended a connection that nothing else would have ended. */
+/** Log messages for connections that preforkd closes because nothing else would. */
 const reasons = {
   gone: 'the client has gone',
   paused: 'the client has gone, and the handler does not read on',
@@ -43,31 +49,32 @@ const reasons = {
     'the connection has closed, and what the handler returned has not settled: its slot was released',
 } as const
 
-/** Logs a sentence about a connection at level debug. Does nothing at other levels. */
+/** Logs a message about a connection at debug level. */
 export type Tell = (kid: Kid, what: string) => void
 
-/** Any client can cause these messages, so they are made only at level debug. */
+/** Any client can cause these messages, so they are logged only at debug and trace level. */
 export function tellerOf(logLevel: string): Tell {
   if (logLevel !== 'debug' && logLevel !== 'trace') return () => {}
   return (kid, what) => kid.log.debug(what)
 }
 
-/** How a kid serves its connections. */
+/** The handler and socket options that all connections of a kid share. */
 export interface Handling {
   readonly handler: Handler
   readonly halfOpen: HalfOpen
   readonly tell: Tell
-  /** In milliseconds; undefined if the server of the connection decides. */
+  /** In milliseconds. If undefined, the setting of the app's server applies. */
   readonly tcpKeepAlive?: number | undefined
 }
 
 /*
- * A connection is complete when both are true:
- *   1. what the handler returned has settled;
- *   2. the socket has closed; or our side has ended, the kernel has everything, and nothing reads the socket.
+ * A connection is complete when both of these hold:
+ * 1. The handler's result has settled.
+ * 2. The socket has closed; or our side has ended, all data is flushed, and the socket has no
+ *    reader.
  *
- * In the second case, what the client still sends is dropped, and the socket closes soon (lingering.ts). Only the kid's own
- * end waits for that. So a client that goes on sending, or never closes, does not keep a slot.
+ * In the latter case the socket lingers (lingering.ts), which only the kid's exit waits for. So a
+ * client that keeps sending, or never closes, does not hold a slot.
  */
 export class SocketConnection implements Held, SocketOwner {
   socket: ConnectionSocket
@@ -77,18 +84,18 @@ export class SocketConnection implements Held, SocketOwner {
   #events: HeldEvents | undefined
   #settled = false
   #closed = false
-  /** The handler has ended our side. */
+  /** The handler has called `end()`. */
   #isAnswered = false
-  /** A limit or a stop has ended the connection. The handler need not be blamed. */
+  /** A limit or a shutdown closed the connection, so the handler is not at fault. */
   #dropped = false
-  /** Listeners for `close` that Node.js has added itself. */
+  /** The number of `close` listeners that Node.js added itself. */
   #ownListeners = 0
   #windsUp = false
   #silence: NodeJS.Timeout | undefined
-  /** Since when the handler seems to have forgotten its connection. */
+  /** When the connection first looked leaked. */
   #forgottenSince: number | undefined
 
-  /** `server`: the one that gets the connection, whose settings its socket has. */
+  /** `server` is the app's server, if any, whose options apply to the socket. */
   constructor(fd: number, kid: Kid, handling: Handling, server?: Server) {
     const { handler, halfOpen, tell, tcpKeepAlive } = handling
     this.socket = new ConnectionSocket(fd, server && socketSettingsOf(server))
@@ -104,7 +111,7 @@ export class SocketConnection implements Held, SocketOwner {
 
   start(events: HeldEvents): void {
     this.#events = events
-    // Most handlers return no promise. So make none for them: this runs for every connection.
+    // Hot path: most handlers are synchronous, so avoid creating a promise.
     try {
       const returned: unknown = this.#handler(this.socket, this.#kid)
       if (returned !== undefined && isPromise(returned)) {
@@ -156,14 +163,15 @@ export class SocketConnection implements Held, SocketOwner {
     const { socket } = this
     switch (change) {
       case 'ended':
-        // Node.js also ends our side if the client has ended its own. That is no answer.
+        // Node.js also calls `end()` after the client's FIN, which does not count as a response.
         if (!socket.readableEnded || socket.allowHalfOpen) this.#isAnswered = true
         break
       case 'clientEnded':
         if (socket.halfOpen !== 'auto') return
-        // A pipe into the socket has a listener for `close` too, but it is an answer on its way.
+        // A pipe into the socket also listens for `close`, but it means that a response is on its
+        // way.
         if (socket.listenerCount('unpipe') > 0) socket.allowHalfOpen = true
-        // An iterator that has ended has such a listener too, but removes it in this turn.
+        // A finished async iterator listens for `close` too, but removes its listener in this turn.
         else if (!this.#settled) setImmediate(() => this.#endIfAwaited())
         return
       case 'closed':
@@ -195,7 +203,7 @@ export class SocketConnection implements Held, SocketOwner {
     this.#windUp()
   }
 
-  /** If the handler waits for `close`, ends our side: otherwise the socket would never close. */
+  /** Ends our side if the handler is waiting for `close`, which would otherwise never fire. */
   #endIfAwaited(): void {
     const { socket } = this
     if (this.#settled || socket.writableEnded) return
@@ -207,8 +215,8 @@ export class SocketConnection implements Held, SocketOwner {
   }
 
   /**
-   * The handler is done. Once our side has ended too, what the client still sends is dropped, unless something reads it. The
-   * connection is complete when the kernel has everything.
+   * Called once the handler has settled. If our side has ended too, discards further input unless
+   * the socket has a reader, and completes the connection when all output is flushed.
    */
   #windUp(): void {
     const { socket } = this
@@ -217,7 +225,7 @@ export class SocketConnection implements Held, SocketOwner {
       return
     }
     if (!socket.writableEnded || socket.destroyed) return
-    // If the client has ended its side, Node.js closes the socket.
+    // If the client has already sent its FIN, Node.js closes the socket itself.
     if (!this.#windsUp && !socket.readableEnded) {
       if (socket.isRead) this.#boundSilence()
       else {
@@ -241,19 +249,21 @@ export class SocketConnection implements Held, SocketOwner {
   }
 
   /**
-   * Why this connection might never end, or undefined:
-   * - `gone`: the client has gone, and nothing reads the socket, or everything was read;
-   * - `paused`: the client has gone, and the reader has paused;
-   * - `returned`: the client has ended its side. The handler has returned, reads nothing, and has not ended our side. It
-   *   may still do so, from a timer or a callback;
-   * - `silent`: the client has ended its side and never sent anything, and the handler waits for data;
-   * - `pending`: the socket has closed, by the client or by a limit, but what the handler returned has not settled.
+   * Why the connection may never close, or undefined:
+   * - `gone`: the client disconnected, and the socket has no reader or is fully read.
+   * - `paused`: the client disconnected, and the reader is paused.
+   * - `returned`: the client half-closed, and the handler returned without reading or calling
+   *   `end()`. It may still do so from a timer or callback.
+   * - `silent`: the client half-closed without sending anything, and the handler is waiting for
+   *   data.
+   * - `pending`: the client or a limit closed the socket, but the handler's promise is still
+   *   pending.
    */
   #whyForgotten(): keyof typeof reasons | undefined {
     const { socket } = this
-    // The socket is destroyed, so its descriptor may belong to another file by now.
+    // Do not poll a destroyed socket: its descriptor may have been reused.
     if (socket.destroyed) {
-      // A handler that has answered, or has destroyed the socket itself, knows why it still works.
+      // A handler that has responded, or destroyed the socket itself, is still running on purpose.
       const isOurs = !socket.clientHasEnded && !this.#dropped
       return this.#closed && !isOurs && !this.#isAnswered ? 'pending' : undefined
     }
