@@ -1,4 +1,7 @@
-/** Messages in a kid: what its `kid` object offers for them. */
+/**
+ * The kid's side of messaging: adds `send`, `on`, `ask`, `store` and the related members to the
+ * `kid` object.
+ */
 
 import { KidHandle } from '../../kid/kernel/loop/kid-handle.js'
 import type { KidFeature } from '../../kid/life/feature.js'
@@ -9,7 +12,7 @@ import { storeBehind } from './kid/store.js'
 import type { MessagesOfKid } from './offered.js'
 import { storeType } from './store.js'
 
-/** The channel of this kid; undefined without the option `messages`, and before it is open. */
+/** This kid's channel; undefined without the `messages` option, or before it is opened. */
 export let channel: Channel | undefined
 
 export function attach({ inheritance, parts }: OwnKid): KidFeature {
@@ -19,12 +22,13 @@ export function attach({ inheritance, parts }: OwnKid): KidFeature {
     channel = new Channel({ in: messagesInFd, out: messagesOutFd }).unref()
     parts.lastWords.add(tellLosses(channel))
   }
-  // A program begins to run now. What comes to a handler before `setup` listens would be lost.
+  // A program starts running now. A handler's channel opens later, because messages that arrive
+  // before `setup` adds listeners would be lost.
   if (serves.kind === 'app') open()
   return { loaded: () => channel ?? open(), close: () => channel?.close() }
 }
 
-/** Throws Error if there is none, or if the kid may not use it now. */
+/** Returns the channel. Throws if there is none, or if the kid may not use it yet. */
 function channelFor(kid: KidHandle): Channel {
   kid.refuseIfWarmed('use messages')
   if (channel !== undefined) return channel

@@ -1,15 +1,18 @@
-/** Messages between server and kids, and a store that kids share. This is what the server offers for that. */
+/**
+ * Messages between the server and its kids, and a store that kids share. Adds their methods to the
+ * server.
+ */
 
 import { attachToServers, Preforker } from '../../parent/server/preforker.js'
 import './offered.js'
 import { ServerMessages } from './parent/messages.js'
 
-/** For features that need them: they must be loaded after this one. */
+/** Exported for features that depend on messages, which must be loaded after this one. */
 export { ServerMessages }
 
 attachToServers((server) => new ServerMessages(server))
 
-/** Each server has them, though they refuse to do anything without the option. */
+/** Every server has a ServerMessages, although its methods throw without the `messages` option. */
 function of(server: Preforker): ServerMessages {
   return server.part(ServerMessages) as ServerMessages
 }

@@ -1,4 +1,4 @@
-/** The public API of `preforkd/ipc`: re-exports, nothing else. */
+/** The public API of `preforkd/ipc`. Only re-exports. */
 
 export type { Answerer } from './ipc/answers.js'
 export {

@@ -1,4 +1,7 @@
-/** What users have of messages: further members of a server, and of the `kid` that handlers get. */
+/**
+ * The public messaging API: the members that this feature adds to a server and to the `kid` object
+ * of handlers.
+ */
 
 import type { Answerer } from './ipc/answers.js'
 import type { Listener } from './ipc/channel.js'
@@ -8,81 +11,88 @@ import type { Store } from './parent/store.js'
 
 /** A message or a question from a kid. */
 export interface KidMessage {
-  /** The number of the kid. */
+  /** The sender's kid number. */
   readonly kid: number
-  /** What kind of message it is. */
+  /** The message type. */
   readonly type: string
-  /** What the kid has sent: JSON or a Buffer. A kid may send anything. */
+  /** The payload: a JSON value or a Buffer. It is not validated. */
   readonly data: Data
 }
 
-/** Gets a question of a kid. Returns the answer, or a promise of it. */
+/** Receives a kid's question and returns the answer, or a promise of it. */
 export type KidAnswerer = (question: KidMessage) => unknown
 
-/** What came of a question to all kids. */
+/** The result of `askAll`. */
 export interface Answers {
-  /** The answers, by the numbers of the kids. */
+  /** The answers by kid number. */
   readonly answers: ReadonlyMap<number, Data>
-  /** The kids that have not answered in time, have refused, or have gone. */
+  /** The kids that timed out, refused, or exited. */
   readonly missing: readonly number[]
 }
 
 export interface MessagesOfServer {
   /**
-   * Sends a message to a kid, which hears it with `kid.on`. This and all that follows needs the option `messages`, and
-   * throws UsageError without it. Data is what JSON can express, or bytes. Returns false if the kid does not keep up, or if
-   * there is no such kid. If more than 16 MiB wait for a kid, further messages to it are lost, which the log says.
+   * Sends a message to a kid, which receives it with `kid.on`. This and the following methods need
+   * the `messages` option, and throw UsageError without it. `data` is a JSON value or bytes.
+   * Returns false on backpressure, or if there is no such kid. If more than 16 MiB are buffered for
+   * a kid, further messages to it are dropped, and that is logged.
    */
   send(kid: number, type: string, data?: Data): boolean
-  /** Sends a message to all kids. Returns false if one of them does not keep up. Otherwise as `send`. */
+  /** Like `send`, but to all kids. Returns false if any of them applies backpressure. */
   broadcast(type: string, data?: Data): boolean
   /**
-   * Asks a kid a question. Settles with its answer, and rejects with ChannelError if no answer comes within `timeout`
-   * milliseconds (default: 5000), if the kid refuses, or if there is no such kid. The kid answers with `kid.answer`, when
-   * its event loop has a turn.
+   * Asks a kid a question and resolves with its answer. Rejects with ChannelError if no answer
+   * arrives within `timeout` milliseconds (default: 5000), if the kid refuses, or if there is no
+   * such kid. The kid answers with `kid.answer`, as soon as its event loop is free.
    */
   ask(kid: number, type: string, data?: Data, options?: { timeout?: number }): Promise<Data>
   /**
-   * Asks all kids that are up the same question. Settles when all have answered, at the latest after `timeout` milliseconds
-   * (default: 5000).
+   * Asks the same question of all kids that are up. Resolves when all have answered, or after
+   * `timeout` milliseconds (default: 5000).
    */
   askAll(type: string, data?: Data, options?: { timeout?: number }): Promise<Answers>
   /**
-   * Answers questions of a type from kids (`kid.ask`) with what `answerer` returns, or with what its promise settles with.
-   * If it throws or rejects, the kid gets the message of that error.
+   * Answers kids' questions (`kid.ask`) of this type with the result of `answerer`, which may be a
+   * promise. If it throws or rejects, the kid receives the error's message.
    */
   answer(type: string, answerer: KidAnswerer): void
-  /** Keys and values that all kids share as `kid.store`. An upgrade hands them on. */
+  /** The key-value store that all kids share as `kid.store`. It survives an upgrade. */
   readonly store: Store
 }
 
 export interface MessagesOfKid {
   /**
-   * Sends a message to the program that runs the server, which hears the event `message`. This and all that follows needs
-   * the option `messages`, and throws Error without it. Data is what JSON can express, or bytes. Returns false if the
-   * parent does not keep up: await `drained()` before you send more, or messages may be lost.
+   * Sends a message to the program that runs the server, which receives it as a `message` event.
+   * This and the following methods need the `messages` option, and throw without it. `data` is a
+   * JSON value or bytes. Returns false on backpressure: await `drained()` before sending more, or
+   * messages may be dropped.
    */
   send(type: string, data?: Data): boolean
-  /** Sends a message to all kids, this one too. All kids get such messages in the same order. Otherwise as `send`. */
+  /**
+   * Like `send`, but to all kids, including this one. All kids receive broadcasts in the same
+   * order.
+   */
   broadcast(type: string, data?: Data): boolean
-  /** Settles when the parent has taken what waits. */
+  /** Resolves when the parent has read the buffered messages. */
   drained(): Promise<void>
   /**
-   * Calls `listener` for each message of a type from the program, or from a kid that broadcasts. Returns a function that
-   * ends this. Add listeners in `setup`, before the first `await`: what comes earlier is lost.
+   * Calls `listener` for each message of this type from the program or from a kid's broadcast.
+   * Returns a function that removes the listener. Add listeners in `setup` before its first
+   * `await`, because earlier messages are lost.
    */
   on(type: string, listener: Listener): () => void
   /**
-   * Asks the program that runs the server a question. Settles with its answer, and rejects with ChannelError if no answer
-   * comes within `timeout` milliseconds (default: 5000), or if the program refuses. It answers with `server.answer`.
+   * Asks the program that runs the server a question, and resolves with the answer from
+   * `server.answer`. Rejects with ChannelError if no answer arrives within `timeout` milliseconds
+   * (default: 5000), or if the program refuses.
    */
   ask(type: string, data?: Data, options?: { timeout?: number }): Promise<Data>
   /**
-   * Answers questions of a type from the program (`server.ask`, `server.askAll`) with what `answerer` returns, or with what
-   * its promise settles with.
+   * Answers the program's questions (`server.ask`, `server.askAll`) of this type with the result of
+   * `answerer`, which may be a promise.
    */
   answer(type: string, answerer: Answerer): void
-  /** Keys and values that all kids share. For counters, flags and limits that hold over all kids. */
+  /** A key-value store that all kids share, for server-wide counters, flags and limits. */
   readonly store: SharedStore
 }
 

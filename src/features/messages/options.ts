@@ -1,4 +1,4 @@
-/** The option for messages between a server and its kids. */
+/** The `messages` option, for messages between a server and its kids. */
 
 import { choice } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
@@ -28,7 +28,7 @@ addOptions(messageRows, 'chdir')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
-    /** The pipes for messages. */
+    /** The descriptors of the message pipes. */
     readonly messagesInFd?: number
     readonly messagesOutFd?: number
   }

@@ -1,17 +1,20 @@
-/** What a kid asks the store in the parent. Each question is a message of `preforkd/ipc`. */
+/**
+ * The built-in questions that a kid asks the parent over `preforkd/ipc`: store operations, and
+ * reports of dropped messages.
+ */
 
 import type { Data } from './ipc/frames.js'
 
-/** The type of these questions. */
+/** The question type of store operations. */
 export const storeType = 'preforkd.store'
 
 /** How long a value is kept. */
 export interface Expiry {
-  /** Milliseconds. Without this, a value stays until it is deleted or the server ends. */
+  /** In milliseconds. By default a value stays until it is deleted or the server stops. */
   readonly expires?: number | undefined
 }
 
-/** One call of the store. */
+/** One store operation. */
 export interface StoreQuestion extends Expiry {
   readonly do: 'get' | 'set' | 'delete' | 'increment' | 'compareAndSet'
   readonly key: string

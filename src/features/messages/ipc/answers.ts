@@ -3,16 +3,16 @@
 import { isPromise } from '../../../kid/kernel/handler/promise.js'
 import { type Data, encodeFrame, type Frame } from './frames.js'
 
-/** Gets the data of a question. Returns the answer, or a promise of it. */
+/** Receives a question's data and returns the answer, or a promise of it. */
 export type Answerer = (data: Data, type: string) => unknown
 
-/** How many questions may wait for an answer, because their answerers are at work. More are refused. */
+/** The most questions that may be in progress at once. Further ones are refused. */
 const mostWaiting = 1_024
-/** How much of an error's message the other side gets, in characters. */
+/** Error messages are truncated to this many characters before they are sent. */
 const longestReason = 1_000
 
 export class Answers {
-  /** By the type of the questions. */
+  /** The answerer for each question type. */
   readonly answerers = new Map<string, Answerer>()
   readonly #send: (frame: Buffer[]) => void
   #waiting = 0
@@ -21,7 +21,7 @@ export class Answers {
     this.#send = send
   }
 
-  /** Answers or refuses a question. Never rejects. */
+  /** Sends the answer to a question, or a refusal. Never rejects. */
   async take({ type, id, data }: Frame): Promise<void> {
     this.#waiting++
     try {
@@ -29,7 +29,7 @@ export class Answers {
       if (answerer === undefined) throw new Error(`no handler is registered for "${type}"`)
       if (this.#waiting > mostWaiting) throw new Error('too many concurrent requests')
       const answer = answerer(data, type)
-      // Most answers are there at once, and then leave at once.
+      // Most answerers are synchronous, so avoid an await and reply immediately.
       const settled = isPromise(answer) ? await answer : answer
       this.#send(encodeFrame('answer', '', id, settled))
     } catch (error) {

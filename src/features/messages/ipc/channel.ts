@@ -1,4 +1,7 @@
-/** A channel: messages, questions and answers between two processes, over any stream. It knows nothing of the server. */
+/**
+ * A channel for messages, questions and answers between two processes, over any stream. Independent
+ * of the server.
+ */
 
 import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
@@ -13,57 +16,69 @@ import { Questions } from './questions.js'
 
 /** The limits of a channel. */
 export interface ChannelOptions {
-  /** The longest message, in bytes, both ways: its type and its data. At least 8 KiB. Default: 1 MiB. */
+  /**
+   * The largest message in either direction, in bytes of type and data. At least 8 KiB. Default: 1
+   * MiB.
+   */
   readonly maxMessage?: number
-  /** How many bytes may wait for the other side to read them. Messages beyond that are lost. Default: 16 MiB. */
+  /**
+   * How many bytes may be buffered for the other side. Messages beyond that are dropped. Default:
+   * 16 MiB.
+   */
   readonly maxWaiting?: number
 }
 
-/** What has passed through a channel. */
+/** A channel's traffic counters. */
 export interface ChannelTraffic {
-  /** What has come. */
+  /** Messages and bytes received. */
   readonly received: { readonly messages: number; readonly bytes: number }
-  /** What was sent, with what still waits. */
+  /** Messages and bytes sent, including those that are still buffered. */
   readonly sent: { readonly messages: number; readonly bytes: number }
-  /** Bytes that wait for the other side to read them. */
+  /** Bytes buffered for the other side. */
   readonly waiting: number
-  /** Messages that were lost because too much was waiting. */
+  /** Messages dropped because the buffer was full. */
   readonly dropped: number
 }
 
-/** Gets the data of a message, and its type. */
+/** Receives a message's data and type. */
 export type Listener = (data: Data, type: string) => void
 
-/** A refusal must fit. */
+/** `maxMessage` must leave room for a refusal. */
 const leastMaxMessage = 8_192
-/** How much is delivered before other channels may have their turn: so many bytes, where each message counts some more. */
+/**
+ * The bytes to deliver before yielding to other channels. Each message is charged a fixed overhead.
+ */
 const portion = 16_384
 const perMessage = 256
 
-/** One side of a connection between two processes: sends and hears messages, asks and answers questions. */
+/**
+ * One side of a connection between two processes. Sends and receives messages, and asks and answers
+ * questions.
+ */
 export class Channel {
   /**
-   * Settles when the channel is closed, by whichever side. Rejects with ChannelError if the other side has sent what is no
-   * message (MALFORMED), or has ended within one (CUT_OFF).
+   * Resolves when either side closes the channel. Rejects with ChannelError if the other side sent
+   * invalid data (MALFORMED) or ended in the middle of a message (CUT_OFF).
    */
   readonly closed: Promise<void>
-  /** Passes on messages that are meant for all. @internal */
+  /** Forwards messages that were sent with `sendToAll`. @internal */
   relay: ((frame: Frame) => void) | undefined
   readonly #in: Readable
   readonly #out: Writable
   readonly #outbox: Outbox
   readonly #questions = new Questions()
   readonly #answers = new Answers((frame) => this.#outbox.write(frame))
-  /** By the type of messages; undefined for those of any type. */
+  /** Listeners by message type. The key undefined matches any type. */
   readonly #listeners = new Map<string | undefined, Set<Listener>>()
   readonly #received = { messages: 0, bytes: 0 }
-  /** Settles when what has come is delivered: with an error if that is no message. */
+  /** Resolves when the received data has been delivered, with an error if it was malformed. */
   #delivered: Promise<ChannelError | undefined> | undefined
   #isClosed = false
 
   /**
-   * Begins to read in the next turn of the event loop. So add listeners and answers at once.
-   * @throws TypeError if a descriptor is neither a pipe nor a socket; RangeError if `maxMessage` is too small
+   * Starts reading in the next event loop turn, so add listeners and answerers immediately.
+   * @throws TypeError if a descriptor is neither a pipe nor a socket; RangeError if `maxMessage` is
+   * too small
    */
   constructor(ends: ChannelEnds, options: ChannelOptions = {}) {
     const { maxMessage = 1_048_576, maxWaiting = 16_777_216 } = options
@@ -79,11 +94,11 @@ export class Channel {
       if (!this.#isClosed) this.#delivered = this.#deliver(reader, chunk)
     })
     this.closed = this.#end(reader).finally(() => this.destroy())
-    // Not everybody wants to know.
+    // Avoid an unhandled rejection if nobody awaits `closed`.
     this.closed.catch(() => {})
   }
 
-  /** Makes two channels that are connected within this process, for tests. */
+  /** Creates two channels that are connected to each other within this process, for tests. */
   static pair(options?: ChannelOptions): [Channel, Channel] {
     const [one, other] = [new PassThrough(), new PassThrough()]
     return [
@@ -93,45 +108,53 @@ export class Channel {
   }
 
   /**
-   * Sends a message. Data is what JSON can express, or bytes (a Buffer or another Uint8Array), which must not change
-   * afterwards. Returns false if the other side does not keep up: await `drained()` before you send more. If you do not
-   * wait, messages beyond `maxWaiting` are lost, and counted in `traffic`. So are messages to a channel that is closed.
-   * @throws ChannelError (TOO_LONG); TypeError if JSON cannot express the data, or if the type is no printable ASCII
+   * Sends a message. `data` is a JSON value, or bytes (a Buffer or another Uint8Array) that must
+   * not be modified afterwards. Returns false on backpressure: await `drained()` before sending
+   * more. Otherwise messages beyond `maxWaiting` are dropped and counted in `traffic`. Messages to
+   * a closed channel are lost too.
+   * @throws ChannelError (TOO_LONG); TypeError if the data is not serializable or the type is not
+   * printable ASCII
    */
   send(type: string, data?: Data): boolean {
     return this.sendFrame(encodeFrame('message', type, 0, data))
   }
 
   /**
-   * Sends a message that the other side is to pass on to all its channels. A side that passes nothing on takes the message
-   * for itself. Otherwise the same as `send`.
+   * Like `send`, but asks the other side to forward the message to all its channels. A side that
+   * does not forward treats it as an ordinary message.
    */
   sendToAll(type: string, data?: Data): boolean {
     return this.sendFrame(encodeFrame('relay', type, 0, data))
   }
 
-  /** Settles when the other side has taken what waits. Rejects with ChannelError if the channel is closed. */
+  /**
+   * Resolves when the other side has read the buffered messages. Rejects with ChannelError if the
+   * channel is closed.
+   */
   async drained(): Promise<void> {
     await this.#outbox.drained()
     if (this.#isClosed) throw closedError()
   }
 
   /**
-   * Calls `listener` for each message of a type. Returns a function that ends this. A message to which nobody listens is
-   * lost.
+   * Calls `listener` for each message of this type. Returns a function that removes the listener.
+   * Messages without a listener are discarded.
    */
   on(type: string, listener: Listener): () => void {
     return this.#add(type, listener)
   }
 
-  /** Calls `listener` for each message, whatever its type. Returns a function that ends this. */
+  /**
+   * Calls `listener` for every message of any type. Returns a function that removes the listener.
+   */
   onAny(listener: Listener): () => void {
     return this.#add(undefined, listener)
   }
 
   /**
-   * Asks a question. Settles with the answer of the other side. Rejects with ChannelError if no answer comes within
-   * `timeout` milliseconds (default: 5000), if the other side refuses, or if the channel closes.
+   * Asks a question and resolves with the other side's answer. Rejects with ChannelError if no
+   * answer arrives within `timeout` milliseconds (default: 5000), if the other side refuses, or if
+   * the channel closes.
    */
   ask(type: string, data?: Data, { timeout = 5_000 } = {}): Promise<Data> {
     return this.#questions.ask(type, timeout, (id) => {
@@ -145,43 +168,44 @@ export class Channel {
   }
 
   /**
-   * Answers questions of a type with what `answerer` returns. If it throws or rejects, the other side gets the message of
-   * that error. Each type has one answerer; a later one takes its place.
+   * Answers questions of this type with the result of `answerer`. If it throws or rejects, the
+   * other side receives the error's message. A later answerer for the same type replaces the
+   * earlier one.
    */
   answer(type: string, answerer: Answerer): void {
     this.#answers.answerers.set(type, answerer)
   }
 
-  /** Sends a frame, as `send` does. The same frame may go to many channels. @internal */
+  /** Sends an encoded frame, like `send`. The same frame may be sent to many channels. @internal */
   sendFrame(frame: readonly Buffer[]): boolean {
     return this.#outbox.write(frame)
   }
 
-  /** Calls `listener` for each message that is lost from now on, instead of the listener before. @internal */
+  /** Sets the one listener that is called for each dropped message. @internal */
   onDropped(listener: () => void): void {
     this.#outbox.onDropped = listener
   }
 
-  /** The other side has lost so many messages, because this one did not read them. @internal */
+  /** Counts messages that the other side dropped because this side did not read them. @internal */
   addDropped(count: number): void {
     this.#outbox.dropped += count
   }
 
-  /** What has passed through the channel so far. */
+  /** The channel's traffic so far. */
   get traffic(): ChannelTraffic {
     const { messages, bytes, waiting, dropped } = this.#outbox
     return { received: { ...this.#received }, sent: { messages, bytes }, waiting, dropped }
   }
 
-  /** Lets the process end although the channel is open. Only for sockets and descriptors. */
+  /** Lets the process exit while the channel is open. Only for sockets and descriptors. */
   unref(): this {
     for (const end of [this.#in, this.#out]) if ('unref' in end) (end.unref as () => void)()
     return this
   }
 
   /**
-   * Sends what waits, then closes the channel. Delivers nothing more. Settles when `closed` does: when the other side has
-   * taken everything and has ended too.
+   * Sends the buffered messages, then closes the channel. No further messages are delivered.
+   * Returns `closed`, which settles when the other side has read everything and closed too.
    */
   close(): Promise<void> {
     this.#stop()
@@ -189,7 +213,7 @@ export class Channel {
     return this.closed
   }
 
-  /** Closes the channel at once. What waits is lost. */
+  /** Closes the channel immediately. Buffered messages are lost. */
   destroy(): void {
     this.#stop()
     this.#in.destroy()
@@ -218,16 +242,17 @@ export class Channel {
     return undefined
   }
 
-  /** Lets others have their turn. Meanwhile the other side has to wait, so nothing is lost. */
+  /** Yields to other work. The input is paused meanwhile, so nothing is lost. */
   async #wait(): Promise<void> {
     this.#in.pause()
     await ownTurn()
     this.#in.resume()
   }
 
-  /** Settles as `closed` does. */
+  /** Waits for the end of the input. Its result becomes `closed`. */
   async #end(reader: FrameReader): Promise<void> {
-    // If the other side was killed, a socket may report an error instead of the end. It means the same.
+    // If the other side was killed, a socket may report an error instead of EOF. Treat both the
+    // same.
     await finished(this.#in, { writable: false }).catch(() => {})
     const malformed = await this.#delivered
     if (malformed !== undefined) throw malformed
@@ -239,7 +264,10 @@ export class Channel {
     }
   }
 
-  /** Returns false if a listener throws: an uncaught exception. If the program goes on, the next messages still come. */
+  /**
+   * Returns false if a listener throws. The error is rethrown as an uncaught exception, and if the
+   * process survives, delivery continues.
+   */
   #hear(frame: Frame): boolean {
     const { kind, type, data } = frame
     try {
@@ -259,7 +287,7 @@ export class Channel {
     }
   }
 
-  /** Adds a listener in a wrapper of its own. So if the same function is added twice, it is called twice. */
+  /** Wraps the listener, so that a function that is added twice is called twice. */
   #add(type: string | undefined, listener: Listener): () => void {
     const own: Listener = (data, type) => listener(data, type)
     const listeners = this.#listeners.get(type) ?? new Set()

@@ -1,17 +1,23 @@
-/** Shares the turns of the event loop among the channels of a process, so that messages do not hold up its other work. */
+/**
+ * Shares event loop time fairly among a process's channels, so that messages do not starve its
+ * other work.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
-/** How long, in milliseconds, the messages of all channels may take before other work has its turn. */
+/** How long all channels together may deliver messages before they yield to other work. */
 const mostAtOnce = 1
 
-/** When other work has its turn. */
+/** When the current time slice ends. */
 let until = 0
-/** Settles when the last of the channels that wait has its turn. Each has one of its own. */
+/** Resolves when the last waiting channel gets its turn. Each channel gets a separate turn. */
 let line: Promise<void> | undefined
 
-/** Whether a channel that has just got messages may deliver them now. Otherwise others have come first. */
+/**
+ * Whether a channel that has just received data may deliver it now, or must queue behind other
+ * channels.
+ */
 export function mayBegin(): boolean {
   if (line !== undefined) return false
   const now = performance.now()
@@ -19,12 +25,12 @@ export function mayBegin(): boolean {
   return true
 }
 
-/** Whether a channel that delivers its messages may go on. */
+/** Whether the current time slice has time left. */
 export function mayGoOn(): boolean {
   return performance.now() < until
 }
 
-/** Settles when a channel may deliver more, after all that wait already. */
+/** Resolves when this channel may deliver again, after all channels that are already waiting. */
 export async function ownTurn(): Promise<void> {
   const others = line
   const own = (async () => {

@@ -1,15 +1,15 @@
-/** The two streams of a channel, made from what its user has: streams, descriptors, or one of them for both ways. */
+/** Creates a channel's input and output streams from streams, descriptors, or one duplex socket. */
 
 import { Socket } from 'node:net'
 import type { Duplex, Readable, Writable } from 'node:stream'
 
 /**
- * One end of a pipe or a socket: a stream, or the number of a descriptor, which the channel then owns. Null and undefined
- * are refused. They are in the type because `ChildProcess.stdio` has them in its own.
+ * One end of a pipe or socket: a stream, or a descriptor that the channel then owns. Null and
+ * undefined throw; they are in the type only because `ChildProcess.stdio` includes them.
  */
 export type ChannelEnd = number | Readable | Writable | null | undefined
 
-/** Where a channel reads and writes: two ends, or one socket for both ways. */
+/** Where a channel reads and writes: two ends, or one socket for both directions. */
 export type ChannelEnds = number | Duplex | { readonly in: ChannelEnd; readonly out: ChannelEnd }
 
 /** @throws TypeError if an end is missing, or if a descriptor is neither a pipe nor a socket */

@@ -1,20 +1,20 @@
-/** What a channel throws if a message cannot reach the other side, or no answer comes back. */
+/** The error that a channel throws if a message cannot be sent or no answer arrives. */
 
 import { knowInEveryCopy } from '../../../every-copy.js'
 
-/** Why a message or a question has failed. */
+/** Why a message or a question failed. */
 export type ChannelErrorCode =
-  | 'CLOSED' // the channel is closed, or the other side has gone
-  | 'CUT_OFF' // the other side has ended within a message
-  | 'FULL' // the other side does not read, and too much waits for it
-  | 'MALFORMED' // the other side has sent what is no message
-  | 'REFUSED' // the other side has no answer, or its handler has failed
-  | 'TIMEOUT' // no answer has come in time
-  | 'TOO_LONG' // the message is longer than a channel allows
+  | 'CLOSED' // the channel is closed, or the other side is gone
+  | 'CUT_OFF' // the other side ended in the middle of a message
+  | 'FULL' // the other side is not reading, and the buffer is full
+  | 'MALFORMED' // the other side sent invalid data
+  | 'REFUSED' // the other side has no answerer, or its answerer failed
+  | 'TIMEOUT' // no answer arrived in time
+  | 'TOO_LONG' // the message exceeds `maxMessage`
 
-/** A channel could not do what it was asked to do. The message is one sentence. */
+/** A channel operation failed. The message is one sentence. */
 export class ChannelError extends Error {
-  /** The reason, for programs. */
+  /** The machine-readable reason. */
   readonly code: ChannelErrorCode
 
   constructor(code: ChannelErrorCode, message: string) {

@@ -1,44 +1,48 @@
-/** The frames of a channel: writes them, and finds them in the bytes that come. docs/messages.md describes them for others. */
+/**
+ * Encodes and decodes a channel's frames. docs/messages.md specifies the format for other
+ * implementations.
+ */
 
 import { ChannelError } from './errors.js'
 
-/** The bytes before the type and the data of each frame. */
+/** The size of the header that precedes each frame's type and data. */
 export const headerLength = 12
 
-/** What a frame is, by its number on the way. */
+/** The frame kinds. The index is the number on the wire. */
 const kinds = ['message', 'question', 'answer', 'refusal', 'relay'] as const
 /**
- * `message`: no answer is expected. `question`, with its `answer` or `refusal`. `relay`: a message that the other side is
- * to pass on.
+ * A `message` expects no reply. A `question` gets an `answer` or a `refusal`. A `relay` is a
+ * message for the other side to forward.
  */
 export type Kind = (typeof kinds)[number]
 
-/** How the data is written. */
+/** The data encodings, with their numbers on the wire. */
 const forms = { none: 0, json: 1, bytes: 2 } as const
 
-/** What a message can carry: whatever JSON can, or bytes. Bytes arrive as a Buffer. */
+/** A message's payload: any JSON value, or bytes. Bytes arrive as a Buffer. */
 // biome-ignore lint/suspicious/noExplicitAny: only the program that listens for a message knows what it carries
 export type Data = any
 
-/** One frame that has come. */
+/** A decoded frame. */
 export interface Frame {
   readonly kind: Kind
-  /** Empty for an answer and a refusal. */
+  /** Empty for answers and refusals. */
   readonly type: string
-  /** Connects a question and its answer. 0 for others. */
+  /** Matches an answer to its question; 0 for other kinds. */
   readonly id: number
   readonly data: Data
   /** The length of the whole frame, in bytes. */
   readonly size: number
-  /** Only for a relay: the frame as the message that others are to get. */
+  /** Only for a relay: the frame re-encoded as a plain message, ready to forward. */
   readonly forwarded: Buffer | undefined
 }
 
 const printable = /^[\x20-\x7e]{1,255}$/
 
 /**
- * Writes a frame. Bytes are not copied, so they must not change before they are sent.
- * @throws TypeError if JSON cannot express the data, or if the type is not 1 to 255 printable ASCII characters
+ * Encodes a frame. Bytes are not copied, so they must not be modified before they are sent.
+ * @throws TypeError if the data is not serializable, or if the type is not 1 to 255 printable ASCII
+ * characters
  */
 export function encodeFrame(kind: Kind, type: string, id: number, data: Data): Buffer[] {
   const isReply = kind === 'answer' || kind === 'refusal'
@@ -65,33 +69,39 @@ export function encodeFrame(kind: Kind, type: string, id: number, data: Data): B
   return [head, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)]
 }
 
-/** Finds the frames in the chunks of a stream. Keeps at most one incomplete frame. */
+/** Decodes frames from the chunks of a stream. Buffers at most one incomplete frame. */
 export class FrameReader {
   readonly #maxMessage: number
   #chunk: Buffer = Buffer.alloc(0)
   #at = 0
-  /** An incomplete frame, or its incomplete header. The buffer has the length that is wanted. */
+  /** An incomplete frame or header. The buffer is allocated at its final length. */
   #half: Buffer | undefined
   #filled = 0
 
-  /** `maxMessage`: how many bytes the type and the data of a frame may have together. */
+  /** `maxMessage` limits a frame's type and data together, in bytes. */
   constructor(maxMessage: number) {
     this.#maxMessage = maxMessage
   }
 
-  /** Whether the bytes end within a frame. */
+  /** Whether the input so far ends in the middle of a frame. */
   get isWithin(): boolean {
     return this.#half !== undefined || this.#at < this.#chunk.length
   }
 
-  /** Takes the next bytes. They must not change afterwards, because data that is bytes is not copied. */
+  /**
+   * Adds the next chunk. It must not be modified afterwards, because binary payloads are not
+   * copied.
+   */
   feed(chunk: Buffer): void {
     const rest = this.#chunk.subarray(this.#at)
     this.#chunk = rest.length === 0 ? chunk : Buffer.concat([rest, chunk])
     this.#at = 0
   }
 
-  /** Returns the next frame; undefined if it is not complete. @throws ChannelError if the bytes are no frame */
+  /**
+   * Returns the next frame, or undefined if it is incomplete. @throws ChannelError if the input is
+   * malformed
+   */
   next(): Frame | undefined {
     if (this.#half !== undefined) return this.#complete(this.#half)
     const left = this.#chunk.length - this.#at
@@ -106,7 +116,10 @@ export class FrameReader {
     return frameIn(this.#chunk, at, size)
   }
 
-  /** Copies what has come into the incomplete frame. So many small chunks need no more memory than one large one. */
+  /**
+   * Copies new input into the partial frame, so that many small chunks use no more memory than one
+   * large one.
+   */
   #complete(half: Buffer): Frame | undefined {
     const taken = this.#chunk.copy(half, this.#filled, this.#at)
     this.#at += taken
@@ -123,7 +136,7 @@ export class FrameReader {
     return frameIn(half, 0, size)
   }
 
-  /** The length of the frame whose header is at this place. */
+  /** Validates the header at `offset` and returns the size of its frame. */
   #sizeAt(bytes: Buffer, at: number): number {
     const length = bytes.readUInt32BE(at)
     if (length > this.#maxMessage) {
@@ -146,7 +159,7 @@ export class FrameReader {
   }
 }
 
-/** The frame at a place of the bytes. Its header was checked, and all of it is there. */
+/** Decodes the complete frame at `offset`, whose header was already validated. */
 function frameIn(bytes: Buffer, at: number, size: number): Frame {
   const typeAt = at + headerLength
   const dataAt = typeAt + (bytes[at + 10] as number)
@@ -165,7 +178,10 @@ function frameIn(bytes: Buffer, at: number, size: number): Frame {
   }
 }
 
-/** Copies the frame, because it may have to wait for others, and its chunk would wait with it. */
+/**
+ * Copies the frame, because it may stay queued for other channels and would keep its whole chunk
+ * alive.
+ */
 function asMessage(relay: Buffer): Buffer {
   const message = Buffer.from(relay)
   message[8] = kinds.indexOf('message')

@@ -1,16 +1,19 @@
-/** The sending half of a channel: gathers the frames of a turn, and bounds what may wait for the other side. */
+/**
+ * The sending half of a channel: batches the frames of one tick, and limits how much may be
+ * buffered.
+ */
 
 import type { Writable } from 'node:stream'
 import { ChannelError } from './errors.js'
 import { headerLength } from './frames.js'
 
 export class Outbox {
-  /** Frames sent, and their bytes. */
+  /** The number of frames and bytes sent. */
   messages = 0
   bytes = 0
-  /** Frames lost because too much was waiting. */
+  /** Frames dropped because the buffer was full. */
   dropped = 0
-  /** Called after each of these. */
+  /** Called for each dropped frame. */
   onDropped: () => void = () => {}
   readonly #stream: Writable
   readonly #limits: { readonly maxMessage: number; readonly maxWaiting: number }
@@ -18,16 +21,17 @@ export class Outbox {
   constructor(stream: Writable, limits: { maxMessage: number; maxWaiting: number }) {
     this.#stream = stream
     this.#limits = limits
-    // Once the other side has closed its end, what is sent is lost. The end of what comes from there says so too.
+    // Writes fail once the other side has closed. The input stream reports that too, so ignore the
+    // error here.
     stream.on('error', () => {})
   }
 
-  /** Bytes that wait for the other side to read them. */
+  /** Bytes buffered for the other side. */
   get waiting(): number {
     return this.#stream.writableLength
   }
 
-  /** Sends a frame. Returns whether the other side keeps up. @throws ChannelError (TOO_LONG) */
+  /** Sends a frame. Returns false on backpressure. @throws ChannelError (TOO_LONG) */
   write(frame: readonly Buffer[]): boolean {
     const { maxMessage, maxWaiting } = this.#limits
     let size = 0
@@ -46,7 +50,7 @@ export class Outbox {
     }
     this.messages++
     this.bytes += size
-    // All that is sent in one go leaves with one system call.
+    // Cork, so that everything sent in this tick goes out in one system call.
     if (stream.writableCorked === 0) {
       stream.cork()
       process.nextTick(() => stream.uncork())
@@ -56,11 +60,11 @@ export class Outbox {
     return keepsUp
   }
 
-  /** Settles when the other side has taken what waits, or when the stream is closed. */
+  /** Resolves when the buffer has been flushed, or when the stream is closed. */
   async drained(): Promise<void> {
     const stream = this.#stream
     if (!stream.writableNeedDrain || stream.destroyed) return
-    // An empty write ends after those before it, or with the stream.
+    // An empty write completes after all earlier writes, or when the stream closes.
     await new Promise<void>((resolve) => stream.write('', () => resolve()))
   }
 }

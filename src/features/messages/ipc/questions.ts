@@ -1,4 +1,7 @@
-/** The questions that a channel has asked, until they are answered. */
+/**
+ * A channel's questions: tracks the outgoing ones until they are answered, and answers the incoming
+ * ones.
+ */
 
 import { ChannelError } from './errors.js'
 import type { Data, Frame } from './frames.js'
@@ -6,21 +9,22 @@ import type { Data, Frame } from './frames.js'
 interface Question {
   readonly answer: (data: Data) => void
   readonly fail: (error: Error) => void
-  /** Undefined if the question may wait for ever. */
+  /** Undefined if the question has no timeout. */
   readonly timer: NodeJS.Timeout | undefined
 }
 
-/** The numbers of questions have 32 bits. 0 is none. */
+/** Question ids have 32 bits, and 0 means no id. */
 const largestId = 2 ** 32 - 1
 
 export class Questions {
   readonly #open = new Map<number, Question>()
   #last = 0
 
-  /** Sends a question with `send`, and waits for its answer. Rejects with ChannelError. */
+  /** Sends a question with `send` and waits for its answer. Rejects with ChannelError. */
   ask(type: string, timeout: number, send: (id: number) => void): Promise<Data> {
     const id = this.#newId()
-    // No p-timeout here: the error that it makes for each call, in case it is needed, costs more than all the rest.
+    // p-timeout is not used, because it creates an Error up front for each call, which costs more
+    // than everything else here.
     const late = () => {
       this.#close(id)?.fail(
         new ChannelError('TIMEOUT', `no answer to "${type}" within ${timeout} ms`),
@@ -38,14 +42,14 @@ export class Questions {
     return answered
   }
 
-  /** An answer or a refusal has come. One that comes too late is ignored. */
+  /** Handles an answer or a refusal. One that arrives after the timeout is ignored. */
   settle({ kind, id, data }: Frame): void {
     const question = this.#close(id)
     if (kind === 'answer') question?.answer(data)
     else question?.fail(new ChannelError('REFUSED', String(data)))
   }
 
-  /** No more answers will come. */
+  /** Rejects all pending questions, because no more answers will arrive. */
   failAll(error: ChannelError): void {
     for (const id of [...this.#open.keys()]) this.#close(id)?.fail(error)
   }

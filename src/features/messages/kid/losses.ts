@@ -1,13 +1,15 @@
-/** Tells the parent how many messages of a kid were lost. */
+/** Reports to the parent how many messages this kid has dropped. */
 
 import type { Channel } from '../ipc/channel.js'
 import type { ChannelError } from '../ipc/errors.js'
 import { lostType } from '../lost-messages.js'
 
-/** How long, in milliseconds, losses are counted before they are told. */
+/** How long drops are accumulated before they are reported. */
 const period = 100
 
-/** Only the kid knows of them. Returns a function that tells the rest. */
+/**
+ * Only the kid knows about its drops. Returns a function that reports any that are still pending.
+ */
 export function tellLosses(channel: Channel): () => void {
   let lost = 0
   let timer: NodeJS.Timeout | undefined
@@ -18,7 +20,7 @@ export function tellLosses(channel: Channel): () => void {
     if (count === 0) return
     lost = 0
     channel.ask(lostType, count).catch(({ code }: ChannelError) => {
-      // There was no room for the question either. It is no loss, and is asked again.
+      // The report itself was dropped. It does not count as a lost message, and it is retried.
       if (code === 'FULL') lost += count - 1
     })
   }

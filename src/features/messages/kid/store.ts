@@ -1,4 +1,4 @@
-/** The kid's side of the store that all kids share. Each call asks the parent. */
+/** `kid.store`: the kid's client for the shared store. Each call is a question to the parent. */
 
 import type { Data } from '../ipc/frames.js'
 import type { StoreQuestion } from '../store.js'

@@ -1,4 +1,4 @@
-/** The two pipes for messages: one to a kid, one from it. Only with the option `messages`. */
+/** A kid's two message pipes, one in each direction. Only with the `messages` option. */
 
 import pTimeout from 'p-timeout'
 import { afterlife } from '../../../parent/kids/output-pipe.js'
@@ -9,12 +9,14 @@ import { close, setNonBlocking } from '../../../system/descriptors.js'
 import { Channel } from '../ipc/channel.js'
 import type { ChannelError } from '../ipc/errors.js'
 
-/** How long, in milliseconds, to read what a dead kid has left, if the program takes it slowly. */
+/**
+ * How long to keep reading a dead kid's remaining messages, if the program consumes them slowly.
+ */
 const longestAfterlife = 10_000
 
 /**
- * Opens them as `openBothWays` does. `connect` gets the channel once the kid has its ends. If the kid sends what is no message,
- * `broke` gets a sentence that says so.
+ * Opens both pipes with `openBothWays`. `onConnect` receives the channel once the kid has its ends.
+ * If the kid sends malformed data, `onMalformed` receives a description.
  */
 export function pipesForMessages(
   open: OpenPipe,
@@ -24,13 +26,13 @@ export function pipesForMessages(
   const { down, up } = openBothWays(open)
   const kidFds = [down.readFd, up.writeFd]
   const ours = { in: up.readFd, out: down.writeFd }
-  // A kid must not wait for its parent.
+  // A kid must never block on its parent.
   for (const fd of kidFds) setNonBlocking(fd, true)
   let channel: Channel | undefined
   let isOver = false
   return {
     fds: { messagesInFd: down.readFd, messagesOutFd: up.writeFd },
-    // Kids in other languages know only these.
+    // Kids in other languages learn the descriptors only from these variables.
     env: (inKid) => ({
       [names.messagesInFd]: String(inKid(down.readFd)),
       [names.messagesOutFd]: String(inKid(up.writeFd)),
@@ -39,7 +41,7 @@ export function pipesForMessages(
       for (const fd of kidFds) close(fd)
       channel = new Channel(ours)
       channel.closed.catch(({ code, message }: ChannelError) => {
-        // A kid that dies may leave half a message.
+        // A dying kid may leave half a message.
         if (code === 'MALFORMED' && !isOver) broke(message)
       })
       connect(channel)
@@ -48,7 +50,7 @@ export function pipesForMessages(
       for (const fd of [...kidFds, ours.in, ours.out]) close(fd)
     },
     ignore: () => channel?.destroy(),
-    /** Settles when its last messages were read, or when nothing more comes. Never rejects. */
+    /** Resolves when the kid's last messages have been read, or no more arrive. Never rejects. */
     async end() {
       isOver = true
       if (channel === undefined) return

@@ -1,4 +1,4 @@
-/** Messages between the program that runs a server and its kids. One for each preforker. */
+/** Messaging between the program that runs a server and its kids. One instance per server. */
 
 import type { Duplex } from 'node:stream'
 import type { ToldEffect } from '../../../core/events.js'
@@ -20,15 +20,18 @@ import { Store } from './store.js'
 import { inheritStore, leaveStore } from './store-handover.js'
 
 export class ServerMessages implements Attached, MessagesOfServer {
-  /** What kids reach as `kid.store`. */
+  /** The store behind `kid.store`. */
   readonly store = new Store()
   /** Called for each kid that gets a channel. */
   readonly onConnected: ((kid: number, channel: Channel) => void)[] = []
-  /** Passes on a message that is for some kids alone. Returns false if it is for all. */
+  /**
+   * Lets another feature forward a relay frame to selected kids. Returns false to broadcast it to
+   * all.
+   */
   relay: (kid: number, frame: Frame) => boolean = () => false
   readonly #server: Preforker
   readonly #channels = new Map<number, Channel>()
-  /** What has passed through the channels that are closed. */
+  /** The total traffic of all closed channels. */
   #past = sumOf([])
   readonly #answerers = new Map<string, KidAnswerer>()
   readonly #lost = new Tally((lost) => {
@@ -48,7 +51,10 @@ export class ServerMessages implements Attached, MessagesOfServer {
     this.#answerers.set(lostType, ({ kid, data }) => this.#takeLosses(kid, data))
   }
 
-  /** Late, so that little is missed; but before the first kid. */
+  /**
+   * Inherits the old parent's store as late as possible, to miss few writes, but before the first
+   * kid starts.
+   */
   async open(handover: Handover | undefined): Promise<void> {
     const socketFd = handover?.takeSocket()
     const lost = socketFd === undefined ? 0 : await inheritStore(this.store, socketFd)
@@ -71,17 +77,17 @@ export class ServerMessages implements Attached, MessagesOfServer {
 
   hear(news: ToldEffect): void {
     if (news.type !== 'stopped') return
-    // Later the log is closed.
+    // Flush now, because the log is about to be closed.
     this.#lost.flush()
     this.#unread.flush()
   }
 
-  /** By the numbers of kids. */
+  /** The open channels by kid number. */
   get channels(): ReadonlyMap<number, Channel> {
     return this.#channels
   }
 
-  /** A kid was spawned, and has a channel. */
+  /** Sets up the channel of a newly spawned kid. */
   #connect(kid: number, channel: Channel): void {
     this.#channels.set(kid, channel)
     channel.onAny((data, type) => {
@@ -90,7 +96,7 @@ export class ServerMessages implements Attached, MessagesOfServer {
     channel.onDropped(() => this.#lost.add(1))
     for (const listener of this.onConnected) listener(kid, channel)
     channel.relay = (frame) => {
-      // All kids get such messages in the same order.
+      // Relaying through the parent gives all kids the same order of broadcasts.
       if (!this.relay(kid, frame)) this.#writeAll([frame.forwarded as Buffer])
     }
     for (const [type, answerer] of this.#answerers) answerWith(channel, kid, type, answerer)
@@ -101,20 +107,20 @@ export class ServerMessages implements Attached, MessagesOfServer {
     channel.closed.then(forget, forget)
   }
 
-  /** As `Preforker.send`. */
+  /** See `Preforker.send`. */
   send(kid: number, type: string, data: Data): boolean {
     this.#refuseIfOff()
     const frame = encodeFrame('message', type, 0, data)
     return this.#channels.get(kid)?.sendFrame(frame) === true
   }
 
-  /** As `Preforker.broadcast`. */
+  /** See `Preforker.broadcast`. */
   broadcast(type: string, data: Data): boolean {
     this.#refuseIfOff()
     return this.#writeAll(encodeFrame('message', type, 0, data))
   }
 
-  /** As `Preforker.ask`. */
+  /** See `Preforker.ask`. */
   async ask(kid: number, type: string, data: Data, options?: { timeout?: number }): Promise<Data> {
     this.#refuseIfOff()
     const channel = this.#channels.get(kid)
@@ -122,7 +128,7 @@ export class ServerMessages implements Attached, MessagesOfServer {
     return channel.ask(type, data, options)
   }
 
-  /** As `Preforker.askAll`. */
+  /** See `Preforker.askAll`. */
   async askAll(type: string, data: Data, options?: { timeout?: number }): Promise<Answers> {
     const answers = new Map<number, Data>()
     const missing: number[] = []
@@ -141,19 +147,22 @@ export class ServerMessages implements Attached, MessagesOfServer {
     return { answers, missing }
   }
 
-  /** As `Preforker.answer`. */
+  /** See `Preforker.answer`. */
   answer(type: string, answerer: KidAnswerer): void {
     this.#answerers.set(type, answerer)
     for (const [kid, channel] of this.#channels) answerWith(channel, kid, type, answerer)
   }
 
-  /** What has passed between the server and all kids since the start, those that have gone included; undefined without the option `messages`. */
+  /**
+   * The total traffic with all kids since startup, including exited ones; undefined without the
+   * `messages` option.
+   */
   get traffic(): ChannelTraffic | undefined {
     if (this.#server.options.messages === 'off') return undefined
     return sumOf([this.#past, ...[...this.#channels.values()].map(({ traffic }) => traffic)])
   }
 
-  /** What was lost on the way from the kid is known only from the kid. */
+  /** Records a kid's report of dropped messages, which the parent cannot observe itself. */
   #takeLosses(kid: number, lost: Data): void {
     if (!Number.isSafeInteger(lost) || Number(lost) < 1)
       throw new TypeError('invalid message count')

@@ -1,4 +1,4 @@
-/** Hands on what kids share in an upgrade: both parents have one end of a socket for it. */
+/** Transfers the shared store to the new parent during an upgrade, over a socket pair. */
 
 import { once } from 'node:events'
 import { Socket } from 'node:net'
@@ -6,12 +6,13 @@ import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { Store } from './store.js'
 
-/** The new parent says this when it wants the values. */
+/** The line with which the new parent requests the store's contents. */
 const please = 'store\n'
 
 /**
- * Leaves all values to the new parent, as soon as it asks for them and `before` has settled. It starts its kids when it has them.
- * Never rejects: without them, it starts all the same.
+ * Sends all values once the new parent has requested them and `beforeSend` has resolved. The new
+ * parent starts its kids after receiving them. Never rejects, because it can also start without
+ * them.
  */
 export async function leaveStore(
   store: Store,
@@ -21,19 +22,20 @@ export async function leaveStore(
   try {
     await once(heir, 'data')
     await before?.()
-    // Taken from the store as fast as the new parent reads: so a large one holds up nobody.
+    // Streamed at the pace of the reader, so that a large store does not block the event loop.
     await pipeline(function* () {
       for (const question of store.questions()) yield `${JSON.stringify(question)}\n`
     }, heir)
   } catch {
-    // The new parent has ended, which its exit tells.
+    // The new parent has died. Its exit is reported elsewhere.
     heir.destroy()
   }
 }
 
 /**
- * Takes the values that the old parent has. Never rejects: if that parent dies meanwhile, those count that have come.
- * Returns how many this release could not take, because the other one allows more.
+ * Receives the old parent's values. Never rejects: if the old parent dies meanwhile, the values
+ * received so far are kept. Returns how many values were rejected because the other release has
+ * higher limits.
  */
 export async function inheritStore(store: Store, fd: number): Promise<number> {
   let text = ''
@@ -43,11 +45,12 @@ export async function inheritStore(store: Store, fd: number): Promise<number> {
     socket.write(please)
     for await (const part of socket) text += part
   } catch {
-    // A socket may tell the death of the other side as an error. An older parent may have left none.
+    // A socket may report the other side's death as an error, and an older parent may not have
+    // passed one.
   }
-  // Since Node.js 24, it would stay open for writing.
+  // Since Node.js 24 the socket would otherwise stay open for writing.
   socket?.destroy()
-  // The last line has an end too, unless it is cut off.
+  // Every complete line ends with a newline, so the last piece is empty or truncated.
   let lost = 0
   for (const line of text.split('\n').slice(0, -1)) {
     try {

@@ -1,31 +1,30 @@
-/** A small store of keys and values in the parent, which all kids share. One for each server. */
+/** A small key-value store in the parent, shared by all kids. One per server. */
 
 import { performance } from 'node:perf_hooks'
 import { isDeepStrictEqual } from 'node:util'
 import type { Data } from '../ipc/frames.js'
 import type { Expiry, StoreQuestion } from '../store.js'
 
-/** What a store may hold. */
+/** A store's capacity. */
 export interface StoreLimits {
-  /** How many values. */
+  /** The number of values. */
   readonly entries: number
-  /** Keys and values, as JSON. */
+  /** The size of all keys and their JSON-encoded values. */
   readonly bytes: number
 }
 
 interface Entry {
   readonly text: string
-  /** By the clock of `performance.now`. */
+  /** The expiry time on the `performance.now` clock. */
   readonly until: number
 }
 
 const usualLimits: StoreLimits = { entries: 100_000, bytes: 33_554_432 }
-/** The longest key, in characters. */
 const longestKey = 1_024
 
 /**
- * Keys and values that all kids share. Values are kept as JSON: so their size is known, and nobody can change one by changing
- * an object that was read.
+ * A key-value store that all kids share. Values are stored as JSON text, so that their size is
+ * known and mutating an object that was read does not change the store.
  */
 export class Store {
   readonly #limits: StoreLimits
@@ -37,18 +36,21 @@ export class Store {
     this.#limits = limits
   }
 
-  /** How many values there are, and how many bytes. Some may have expired. */
+  /** The current number of values and bytes. Expired values may still be included. */
   get size(): StoreLimits {
     return { entries: this.#entries.size, bytes: this.#bytes }
   }
 
-  /** Returns a value; undefined if there is none, or if it has expired. */
+  /** Returns a value, or undefined if it is missing or expired. */
   get(key: string): Data {
     const entry = this.#live(key)
     return entry === undefined ? undefined : JSON.parse(entry.text)
   }
 
-  /** Sets a value: what JSON can express. @throws Error if the store is full, TypeError if a key or a value is none */
+  /**
+   * Sets a JSON-serializable value. @throws Error if the store is full, TypeError for an invalid
+   * key or value
+   */
   set(key: string, value: Data, { expires }: Expiry = {}): void {
     if (expires !== undefined && !(expires > 0)) {
       throw new TypeError(`expires must be a number of milliseconds, not ${expires}`)
@@ -56,7 +58,7 @@ export class Store {
     this.#write(key, value, expires === undefined ? Infinity : performance.now() + expires)
   }
 
-  /** Deletes a value. Returns whether there was one. */
+  /** Deletes a value. Returns whether it existed. */
   delete(key: string): boolean {
     const wasThere = this.#live(key) !== undefined
     this.#remove(key)
@@ -64,8 +66,9 @@ export class Store {
   }
 
   /**
-   * Adds to a number, and returns the sum. If there is no number yet, it is 0, and `expires` counts from now. Otherwise it
-   * expires when it would have. @throws as `set`; TypeError if the value is no number
+   * Adds `by` to a number and returns the sum. A missing value starts at 0, with `expires` counted
+   * from now. An existing value keeps its expiry. @throws like `set`; TypeError if the value is not
+   * a number
    */
   increment(key: string, by = 1, expiry: Expiry = {}): number {
     const entry = this.#live(key)
@@ -80,8 +83,9 @@ export class Store {
   }
 
   /**
-   * Sets a value only if the present one equals `expected`, where undefined stands for no value. Returns whether it did.
-   * @throws as `set`
+   * Sets a value only if the current one equals `expected`, where undefined means missing. Returns
+   * whether it was set.
+   * @throws like `set`
    */
   compareAndSet(key: string, expected: Data, value: Data, expiry: Expiry = {}): boolean {
     if (!isDeepStrictEqual(this.get(key), asKept(expected))) return false
@@ -90,7 +94,8 @@ export class Store {
   }
 
   /**
-   * Answers a kid. What it asks is checked where it is used. @throws TypeError if it is no question for a store
+   * Executes a kid's request. Each method validates its own arguments. @throws TypeError for an
+   * unknown operation
    * @internal
    */
   answer(question: Partial<StoreQuestion> | undefined): Data {
@@ -111,7 +116,7 @@ export class Store {
     }
   }
 
-  /** What to ask another store for, so that it has the same values: those of this moment, one by one. @internal */
+  /** Yields the `set` requests that copy the current contents into another store. @internal */
   *questions(): Generator<StoreQuestion> {
     for (const [key, { text, until }] of [...this.#entries]) {
       const left = until - performance.now()
@@ -141,7 +146,7 @@ export class Store {
     this.#bytes += size
   }
 
-  /** Whether there is room for a value of this size, in place of the one that the key has. */
+  /** Whether a value of `size` fits, given that it replaces the key's current value. */
   #hasRoom(key: string, size: number): boolean {
     const { entries, bytes } = this.#limits
     const old = this.#entries.get(key)
@@ -158,7 +163,7 @@ export class Store {
     this.#bytes -= sizeOf(key, entry.text)
   }
 
-  /** Takes some milliseconds if there are many. So a store that stays full does this once a second. */
+  /** A full scan takes milliseconds, so a store that stays full runs it at most once per second. */
   #removeExpired(): void {
     const now = performance.now()
     if (now < this.#nextRemoval) return
@@ -167,18 +172,18 @@ export class Store {
   }
 }
 
-/** Undefined if JSON cannot express the value. */
+/** Returns undefined if the value is not JSON-serializable. */
 function textOf(value: Data): string | undefined {
   return value instanceof Uint8Array ? undefined : JSON.stringify(value)
 }
 
-/** A value as the store returns it: without prototypes and what else JSON leaves out. */
+/** A value as the store would return it: without prototypes and anything else that JSON omits. */
 function asKept(value: Data): Data {
   const text = textOf(value)
   return text === undefined ? value : JSON.parse(text)
 }
 
-/** In bytes, at most two for each character in memory. */
+/** An upper bound in bytes: a character takes at most two in memory. */
 function sizeOf(key: string, text: string): number {
   return 2 * (key.length + text.length)
 }
