@@ -1,4 +1,7 @@
-/** A program that listens by itself, in its kid. Node.js runs it when all features have begun. */
+/**
+ * Sets up a kid for a program that calls `listen()` itself. Node.js runs the program after all
+ * features are attached.
+ */
 
 import { KidError } from '../../errors.js'
 import { kidOfProgram } from '../../kid/kernel/handler/shared-names.js'
@@ -25,7 +28,8 @@ export function attach(kid: OwnKid): KidFeature {
   const missing = isWorker ? undefined : whyNoProgram(program, flags)
   if (missing !== undefined) throw new KidError(missing)
   kid.runsProgram = true
-  // A program that has nothing left to do before it listens has failed, and Node.js would not notice.
+  // A program whose event loop empties before it listens has failed. The command pipe would hide
+  // that by keeping the loop alive.
   kid.loop.commands.unref()
   const started = isWorker ? () => {} : complainOf(program)
   const { listeners } = inheritance
@@ -34,7 +38,7 @@ export function attach(kid: OwnKid): KidFeature {
   const claims = claimsOf(inheritance)
   const role = isWorker ? { id: 0, isPrimary: false, channel } : takeRole(env, inheritance)
   const app = new App(kid, claims, role, inherited)
-  // The program begins to run now.
+  // The program starts running after this function returns.
   Object.defineProperty(process, kidOfProgram, { value: Promise.resolve(kid.handle) })
   return {
     serve: async () => {
@@ -52,7 +56,10 @@ function claimsOf({ listeners, settings }: Inheritance): Claims {
     : new OwnPlaces(settings.places, listeners)
 }
 
-/** What the parent has made of the kid in the cluster. Parents of earlier releases have none, but count their kids. */
+/**
+ * Reads and removes the cluster role that the parent put in the environment. Older parents set
+ * none, so the id falls back to the index.
+ */
 function takeRole(env: NodeJS.ProcessEnv, { index, settings }: Inheritance): Role {
   const text = env[memberName]
   delete env[memberName]

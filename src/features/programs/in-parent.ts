@@ -1,4 +1,7 @@
-/** Programs that listen by themselves. The parent opens their listeners, and makes their kids one cluster. */
+/**
+ * Programs that call `listen()` themselves. The parent opens their listeners and presents their
+ * kids as one cluster.
+ */
 
 import { KidError } from '../../errors.js'
 import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
@@ -20,7 +23,7 @@ attachToServers((server) => new Units(server))
 attachToServers(nameSlowStarts)
 
 attachToServers((server) => {
-  /** Only if programs open their listeners themselves. */
+  /** Set only if the option `listen` is empty, so that programs choose their addresses. */
   let places: ProgramPlaces | undefined
   let isTrial = false
   const warnOfKeptAddresses = () => {
@@ -57,7 +60,7 @@ attachToServers((server) => {
     hear({ type }) {
       if (type === 'up' || type === 'reloaded') warnOfKeptAddresses()
     },
-    // A program may listen after its kid is up.
+    // A program may call `listen()` after its kid is up.
     look: warnOfKeptAddresses,
     get refusal() {
       return places?.refused

@@ -1,4 +1,4 @@
-/** Further options for programs that listen by themselves. */
+/** Options for programs that call `listen()` themselves. */
 
 import { choice, type Kind, refuse } from '../../options/kinds.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
@@ -62,21 +62,24 @@ addOptions(programRows, 'app')
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
-    /** Set in a reload: how long the kid waits for ports that the old kids serve, before it is up. */
+    /**
+     * Set in a reload: how long the kid waits for its program to listen on the old kids' ports
+     * before it reports ready.
+     */
     readonly portWaitMs?: number | undefined
     /** Set for a primary in `--check`, whose listeners no client knows. */
     readonly isTrial?: boolean
-    /** Set if the program opens its listeners itself: see places.ts. */
+    /** Set if the program chooses its own addresses. See places.ts. */
     readonly places?: {
-      /** The descriptors for its questions, and for the answers. */
+      /** The descriptors for the kid's requests and the parent's replies. */
       readonly pipes: readonly [number, number]
-      /** Descriptors of sockets that may become listeners later, by the number of the socket. */
+      /** Descriptors of unbound sockets that may become listeners later, by socket id. */
       readonly spares: Readonly<Record<number, number>>
-      /** The numbers of the listeners that the program will probably ask for. */
+      /** The listeners that the program is expected to claim, by number. */
       readonly usual: readonly number[]
-      /** How many of the first listeners a service manager has handed in. */
+      /** How many of the first listeners come from socket activation. */
       readonly handed: number
-      /** Whether the parent knows the question `free`. Earlier ones take `close` for that. */
+      /** Whether the parent understands the request `free`. Older parents get `close` instead. */
       readonly knowsFree?: boolean
     }
   }

@@ -1,24 +1,28 @@
-/** What a program's kid asks its parent when the program listens, and the answers. A line each, on two pipes of their own. */
+/**
+ * The requests that a kid sends when its program calls `listen()` or `close()`, and the parent's
+ * replies. One line each, on two dedicated pipes.
+ */
 
-/** Longer questions are refused. The path of a socket has at most 107 bytes. */
+/** Longer requests are rejected. A socket path has at most 107 bytes. */
 export const longestPlaceLine = 512
 
 export type PlaceQuestion =
   /**
-   * The program listens there: an address as in the option `listen`. `isExport`: it only exports something to serve, so any
-   * place of the kids before will do.
+   * Listen on an address, in the syntax of the option `listen`. With `export`, the program only
+   * exports an app, so any address of the earlier kids will do.
    */
   | { readonly type: 'listen' | 'export'; readonly address: string }
   /**
-   * The program has closed its server there, or has not opened one in time. Clients wait for a
-   * moment, in case it exits. With `free`, it needs the address itself right after the answer.
+   * The program closed its server, or did not open it in time. Clients wait briefly, in case the
+   * program is exiting. With `free`, the program binds the address itself right after the reply.
    */
   | { readonly type: 'close' | 'free'; readonly listener: number }
 
-/** Written as JSON. */
+/** Encoded as JSON. */
 export type PlaceAnswer =
   /**
-   * The kid has these listeners now. `spare` is the socket that one was, if it was not open yet when the kid was started.
+   * The listeners that the kid now serves. `spare` is the id of the unbound socket, for a listener
+   * that was opened after the kid started.
    */
   | {
       readonly type: 'at'
@@ -26,7 +30,7 @@ export type PlaceAnswer =
     }
   /** The program must open it by itself, and has it alone. `isFull`: because all `max` sockets that all kids have are used. */
   | { readonly type: 'alone'; readonly isFull?: boolean; readonly max?: number }
-  /** It cannot be opened: the code of the error. */
+  /** The address cannot be opened; `code` is the error code. */
   | { readonly type: 'failed'; readonly code: string }
 
 export function formatPlaceQuestion(question: PlaceQuestion): string {
@@ -34,7 +38,7 @@ export function formatPlaceQuestion(question: PlaceQuestion): string {
   return `${question.type} ${about}\n`
 }
 
-/** Reads a line without its end. Returns undefined if it is no question. */
+/** Parses a line without its newline. Returns undefined if it is invalid. */
 export function parsePlaceQuestion(line: string): PlaceQuestion | undefined {
   const [, type, about = ''] = /^(listen|export|close|free) (.+)$/.exec(line) ?? []
   if (type === 'listen' || type === 'export') return { type, address: about }

@@ -1,4 +1,7 @@
-/** Finds out whether Node.js can run what was given as a program. Used before that: its own error is a trace of its insides. */
+/**
+ * Checks the entry script before Node.js loads it, so that the user gets one sentence instead of a
+ * stack trace of the module loader.
+ */
 
 import { closeSync, existsSync, openSync, readSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -8,13 +11,15 @@ import { isDirectory, whyUnreadable } from '../../system/files/unreadable.js'
 
 const { resolve } = createRequire(import.meta.url)
 
-/** The command `tsx`, where the links to it lead. */
+/** The real path of the `tsx` command. */
 const tsx = /\/tsx\/dist\/cli\.[cm]js$/
 
-/** The first line of a script that Node.js cannot run. pnpm and yarn write such scripts into node_modules/.bin. */
+/**
+ * The shebang of a script that Node.js cannot run. pnpm and yarn put such scripts in
+ * node_modules/.bin.
+ */
 const otherLanguage = /^#!.*?\b((?:ba|da|z|k|fi)?sh|python[\d.]*|perl|ruby|php)\b/
 
-/** The first bytes of a file. */
 function beginningOf(path: string): string {
   const fd = openSync(path, 'r')
   try {
@@ -25,23 +30,25 @@ function beginningOf(path: string): string {
   }
 }
 
-/** Flags that load something before the program. */
+/** Node.js flags that preload a module or a loader. */
 const loading = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/
 
 /**
- * The reason as a sentence; undefined if there is a program. As for `node`, its path may lack `.js` or be a directory. `flags`
- * are those of Node.js for it. What they load may find the program in its own way, so then nothing is said.
+ * Returns why the program cannot run, or undefined if it can. As with `node`, the path may omit
+ * `.js` or name a directory. The check is skipped if `flags` preload a module, which may resolve
+ * the path in its own way.
  */
 export function whyNoProgram(path: string, flags: readonly string[]): string | undefined {
   if (flags.some((flag) => loading.test(flag))) return undefined
   let real = path
   try {
-    // `resolve` caches where symlinks pointed, so it gets none.
+    // Resolve symlinks first, because `require.resolve` would cache their targets.
     real = existsSync(path) ? realpathSync.native(path) : resolveDirectories(path)
     const program = resolve(real)
-    // It also caches which file a directory or a name without `.js` meant. The kid will find out.
+    // It also caches which file a directory or an extensionless path resolved to. Leave a stale
+    // result to the kid.
     if (program !== real && !existsSync(program)) return undefined
-    // It listens itself too, at a socket for its own use.
+    // tsx calls `listen()` itself, for its own IPC socket, so it would look like a server.
     if (tsx.test(program)) {
       return `${path} runs scripts in a child process, where preforkd cannot serve them: use preforkd --import=tsx server.ts`
     }

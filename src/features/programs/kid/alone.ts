@@ -1,4 +1,7 @@
-/** Has Node.js open what only this process is to have, although the program is told that it is one of a cluster. */
+/**
+ * Makes a program look like a node:cluster worker, while Node.js still opens its private sockets
+ * locally.
+ */
 
 import cluster, { Worker } from 'node:cluster'
 import { Socket as DatagramSocket } from 'node:dgram'
@@ -6,9 +9,10 @@ import { syncBuiltinESMExports } from 'node:module'
 import { shareFixedUdpPorts } from './datagrams.js'
 
 /**
- * Programs often fork a process for each core if they are the primary of a cluster, and serve if they are not. A kid must
- * serve. So tell the program that it is one of a cluster, as pm2 does. `id` is its number there. `send` gets all arguments of
- * `process.send`, and returns whether the others keep up. `leave`: the program wants to leave the cluster.
+ * Many programs fork one worker per CPU if they are the cluster primary, and serve only if they are
+ * not. A kid must serve, so it poses as worker `id`, as under pm2. `send` implements `process.send`
+ * and returns false on backpressure. `disconnect` is called when the program disconnects from the
+ * cluster.
  */
 export function pretendCluster(
   id: number,
@@ -30,7 +34,7 @@ function setRole(isPrimary: boolean): void {
   Object.assign(cluster, { isPrimary, isMaster: isPrimary, isWorker: !isPrimary })
 }
 
-/** In a cluster, Node.js would ask the primary to listen, and there is none. */
+/** Runs `listen` as the primary. A worker would ask the primary to listen, and there is none. */
 export function asPrimary(listen: () => void): void {
   const { isPrimary } = cluster
   setRole(true)
@@ -41,7 +45,7 @@ export function asPrimary(listen: () => void): void {
   }
 }
 
-/** The same for datagrams. A socket that is `exclusive` never asks the primary. */
+/** Makes every UDP bind `exclusive`, so that it never asks the primary either. */
 function bindAlone(): void {
   const { bind } = DatagramSocket.prototype
   DatagramSocket.prototype.bind = function (this: DatagramSocket, ...args: unknown[]) {

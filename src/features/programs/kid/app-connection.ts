@@ -1,4 +1,6 @@
-/** A connection of a program that listens by itself. While nothing passes on it, it needs no slot. */
+/**
+ * A connection of a program that calls `listen()` itself. It releases its slot while it is idle.
+ */
 
 import { type HeldEvents, type Slot, Work } from '../../../kid/kernel/contract.js'
 import { rests } from '../../../kid/kernel/loop/resting.js'
@@ -6,15 +8,19 @@ import { tcpAges } from '../../../system/tcp-info.js'
 import { SocketConnection } from '../../handlers/sockets/socket-connection.js'
 
 /*
- * Most clients of message brokers and the like are silent for minutes. If each had a slot, 450 of them would fill a kid of 400
- * slots. So a silent connection is parked, as one of HTTP is between two requests. What its client sends next waits for a slot.
+ * Clients of message brokers and similar servers are often idle for minutes, and 450 of them would
+ * fill a kid with 400 slots. So an idle connection is parked, like an HTTP connection between
+ * requests. The next data from its client waits for a slot.
  */
 export class AppConnection extends SocketConnection {
-  /** Called once. */
+  /** Called once, when the connection has closed. */
   onClosed = () => {}
-  /** Set for a server that reads what its clients send as it comes. */
+  /** Set if the connection may be parked. */
   #slot: Slot | undefined
-  /** What the client has sent after its silence; undefined for what it began with. */
+  /**
+   * The work for data received after an idle period; undefined until the connection is first
+   * resumed.
+   */
   #work: Work | undefined
 
   get isSilent(): boolean {
@@ -33,7 +39,7 @@ export class AppConnection extends SocketConnection {
     })
   }
 
-  /** From now on the connection gives back its slot while it is silent. */
+  /** Lets the connection release its slot while it is idle. */
   mayRest(slot: Slot): void {
     this.#slot = slot
   }
@@ -41,7 +47,8 @@ export class AppConnection extends SocketConnection {
   override look(): void {
     super.look()
     const { socket } = this
-    // If the program reads through something else, as through a socket for TLS, nobody would see the next bytes.
+    // If the program reads through a wrapper, such as a TLS socket, the next bytes would bypass
+    // `push` and never resume the connection.
     if (this.#slot === undefined || socket.isSilent || socket.destroyed || !socket.isRead) return
     if (this.#slot.shouldEnd || socket.writableLength > 0) return
     if (!rests(tcpAges(socket.fd), false)) return

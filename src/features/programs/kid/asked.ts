@@ -1,17 +1,17 @@
-/** Reads the arguments of `listen()` in all the forms that Node.js documents. Used when a program listens. */
+/** Parses the arguments of `server.listen()`, in every form that Node.js documents. */
 
 import type { ListenOptions } from 'node:net'
 
-/** What a program asks for when it listens. It has a path, a port or a descriptor. */
+/** The normalized arguments of `listen()`: a path, a port or a descriptor. */
 export interface Asked {
   readonly path?: string
-  /** A descriptor that is open already. */
+  /** A descriptor that is already open. */
   readonly fd?: number
-  /** 0 for any. */
+  /** 0 means any free port. */
   readonly port?: number
   readonly host?: string
   readonly signal?: AbortSignal
-  /** All that it has given, if that was an object. */
+  /** The original options object, if there was one. */
   readonly options?: ListenOptions
   readonly callback?: () => void
 }
@@ -19,8 +19,8 @@ export interface Asked {
 const lastPort = 65_535
 
 /**
- * Returns undefined for what must be left to Node.js: a handle that the program has opened itself, and wrong
- * arguments, for which Node.js has the right error.
+ * Returns undefined for calls that Node.js must handle: a handle that the program opened itself, or
+ * invalid arguments, for which Node.js throws the right error.
  */
 export function askedOf(given: readonly unknown[]): Asked | undefined {
   const args = given.filter((arg, i) => arg !== undefined || i === 0)
@@ -37,10 +37,10 @@ export function askedOf(given: readonly unknown[]): Asked | undefined {
   return place && { ...place, ...('port' in place ? host : {}), ...callback }
 }
 
-/** The place in `listen({ port, host, path, signal })`. */
+/** Parses the form `listen({ port, host, path, signal })`. */
 function placeOf(options: ListenOptions & { fd?: number }): Asked | undefined {
   const { port, host, path, fd, signal } = options
-  // The second name is that of old versions.
+  // `_handle` is the name in old versions of Node.js.
   const hasHandle = Object.keys(options).some((name) => /^_?handle$/.test(name))
   if (hasHandle) return undefined
   if (signal !== undefined && !(signal instanceof AbortSignal)) return undefined
@@ -53,7 +53,7 @@ function placeOf(options: ListenOptions & { fd?: number }): Asked | undefined {
   return { ...place, ...(typeof host === 'string' ? { host } : {}), ...rest }
 }
 
-/** A port, or the path of a Unix socket. Node.js takes a text that is no number for a path. */
+/** Like Node.js, treats a non-numeric string as the path of a Unix socket. */
 function placeFrom(given: unknown): { port: number } | { path: string } | undefined {
   if (given === undefined || given === null) return { port: 0 }
   if (typeof given !== 'number' && typeof given !== 'string') return undefined

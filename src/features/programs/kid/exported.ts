@@ -1,4 +1,4 @@
-/** Finds what a program exports instead of listening, an app or a function for connections, and listens for it. */
+/** Serves a program that exports an app or a connection handler instead of calling `listen()`. */
 
 import { createRequire } from 'node:module'
 import { Server } from 'node:net'
@@ -12,9 +12,9 @@ import { exportsOf, type protocolOf } from '../../handlers/load.js'
 import { appOf } from '../../http/server/apps.js'
 import type { Claims } from './places.js'
 
-/** The module of the program of this process. Settles when it has run to its end. */
+/** Imports the running program to get its exports. Settles when its module has been evaluated. */
 export async function programOf(path: string, load: Load): Promise<LoadedModule> {
-  // Until then Node.js has not begun to run the program, and can import nothing from here.
+  // Wait until Node.js has started the program; it cannot be imported before that.
   await new Promise(setImmediate)
   const main = Reflect.has(process, Symbol.for(commonJsEntryMark)) ? process.mainModule : undefined
   // An import would bypass the require hook that has compiled it, or run a failed module again.
@@ -34,7 +34,7 @@ function toNamespace({ exports, filename, loaded }: NodeJS.Module): object {
   return { ...Object.fromEntries(hooks.map((name) => [name, exports[name]])), default: exports }
 }
 
-/** Listens at the places that the program has, until it has a server for each. */
+/** Calls `listen()` on the program's behalf until each of the kid's listeners has a server. */
 export async function listenFor(
   exported: unknown,
   protocol: ReturnType<typeof protocolOf>,
@@ -47,7 +47,7 @@ export async function listenFor(
       protocol === 'tcp'
         ? { server: new Server({ allowHalfOpen: true }), ready: async () => {} }
         : appOf(exported, `the export of ${path}`, createRequire(path))
-    // The app has a server of its own, and that is at the first port.
+    // The app has only one server, and it already listens on the first port.
     if (server.listening) return
     await ready?.()
     server.listen(place)

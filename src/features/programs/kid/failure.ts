@@ -1,4 +1,7 @@
-/** Says in one sentence why a program has failed before it listened. Node.js shows a trace, much of it of its own insides. */
+/**
+ * Explains in one sentence why a program failed before it listened. Node's own stack trace is
+ * mostly internals.
+ */
 
 import { fileURLToPath } from 'node:url'
 import { firstLine, KidError } from '../../../errors.js'
@@ -6,24 +9,25 @@ import { complain } from '../../../kid/life/live.js'
 import { whyMark } from '../../../protocol/kid-settings.js'
 import { whyNotLoaded } from '../../handlers/failures.js'
 
-/** A line of a trace: a file, a line and a column. */
+/** Matches a stack frame, and captures its file and line. */
 const frame = /^ +at (?:.*\()?((?:file:\/\/)?\/.+?):(\d+):\d+\)?$/
-/** Lines of a trace that nobody can mend who writes programs. */
+/** Matches stack frames of Node.js and preforkd, which the user cannot fix. */
 const ofOthers = /^ +at .*(node:internal\/|preforkd\/dist\/)/
 
-/** Says why the program has failed, until the function is called that this returns. */
+/** Reports startup failures of the program until the returned function is called. */
 export function complainOf(program: string): () => void {
   const onError = (error: unknown) => {
-    // The program goes on.
+    // The program handles uncaught exceptions itself.
     if (process.listenerCount('uncaughtException') > 0) return
     if (process.hasUncaughtExceptionCaptureCallback()) return
     const explained = whyNotLoaded(error)
-    // A trace would add nothing.
+    // A stack trace would add nothing here.
     if (explained !== undefined) complain(new KidError(`${program} failed to load: ${explained}`))
     const why = `${program} failed: ${firstLine(error)}${placeOf(error)}`
     process.stderr.write(`${whyMark}${why}\n`)
   }
-  // The kid keeps no event loop alive until its program has listened. So this comes if that has nothing left to do.
+  // The kid does not keep the event loop alive before the program listens, so `beforeExit` means
+  // that the program has finished.
   const onEnd = () => {
     const why = 'exited without calling listen(), and exports neither an app nor a function'
     complain(new KidError(`${program} ${why}`))
@@ -36,7 +40,9 @@ export function complainOf(program: string): () => void {
   }
 }
 
-/** Where the user's code has thrown it. Leaves only lines in the trace that concern the user. */
+/**
+ * Returns `, at FILE:LINE` for the user's frame. Also strips internal frames from `error.stack`.
+ */
 function placeOf(error: unknown): string {
   if (!(error instanceof Error) || typeof error.stack !== 'string') return ''
   const lines = error.stack.split('\n').filter((line) => !ofOthers.test(line))

@@ -4,14 +4,16 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import type { OwnKid } from '../../../kid/life/own-kid.js'
 
-/** A script has run to its end at load if its event loop then waited for less than this. */
+/**
+ * A program counts as a one-off script if its event loop idles for less than this after loading.
+ */
 const maxScriptIdleMs = 100
 
 const isConnecting = /^GetAddrInfo|^QueryReq|ConnectWrap$/
 
 /**
- * Call it before the program runs, and what it returns when the program's module has run. That says
- * whether a connection has been refused, or is still being made.
+ * Call this before the program runs, and the returned function after its module has been evaluated.
+ * That function returns whether an outbound connection was refused or is still pending.
  */
 export function watchConnects(): () => boolean {
   let unconnected = 0
@@ -28,10 +30,12 @@ export function watchConnects(): () => boolean {
 }
 
 /**
- * Call it when the program's module has run. Returns the function to call when the kid is up.
- * From then on a program that has nothing left to do exits, and the parent replaces it. The kid of
- * a script that is finished once it has loaded stays: its successor would run the script again.
- * `connects`: a consumer whose broker refuses the connection ends at once too, and must try again.
+ * Call this after the program's module has been evaluated, and the returned function when the kid
+ * is up. From then on a program with an empty event loop exits, and the parent replaces it. A
+ * one-off script keeps its kid alive instead, because a replacement would run it again.
+ *
+ * `isConnectPending` marks a consumer whose broker refused the connection: it also finishes at
+ * once, but must be restarted.
  */
 export function exitWhenIdle(kid: OwnKid, connects: boolean, isNeeded: () => boolean): () => void {
   const { commands } = kid.loop

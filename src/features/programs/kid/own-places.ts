@@ -1,4 +1,7 @@
-/** The listeners that a program opens itself: it asks the parent, which opens them for all kids. Used where `listen` names none. */
+/**
+ * Asks the parent to open the addresses that a program listens on, for all kids. Used when the
+ * option `listen` is empty.
+ */
 
 import type { ListenOptions, Server } from 'node:net'
 import { resolve } from 'node:path'
@@ -12,10 +15,10 @@ import type { Claim, Claims, Place } from './places.js'
 import { PortProbes } from './port-probes.js'
 import { requestSync } from './request-channel.js'
 
-/** The answer of a parent that has died. The kid ends in a moment. */
+/** Stands in for the reply of a dead parent. The kid is about to exit anyway. */
 const noAnswer: PlaceAnswer = { type: 'alone' }
 
-/** Where something is served that says nothing of a port. */
+/** The port for an exported app if `PORT` is not set. */
 const usualPort = 8_000
 
 /** Parents of earlier releases have this limit, and do not send it. */
@@ -31,16 +34,16 @@ type InheritedListener = Inheritance['listeners'][number]
 export class OwnPlaces implements Claims {
   readonly areOpened = true
   readonly #settings: Settings
-  /** All listeners that this kid may be ordered for, by number. */
+  /** The listeners that this kid may get orders for, by number. */
   readonly #listeners: InheritedListener[]
   readonly #inherited: readonly InheritedListener[]
-  /** What the programs of other kids serve, and this one does not yet. */
+  /** Listeners that other kids serve and this program has not claimed yet. */
   readonly #expected: Set<number>
   /** Only if other kids have opened ports before. */
   readonly #probes: PortProbes | undefined
   #isForExport = false
 
-  /** From now on, `listeners` has only those that the program has asked for. */
+  /** Empties `listeners`, and adds each one back when the program claims it. */
   constructor(settings: Settings, listeners: InheritedListener[]) {
     this.#settings = settings
     this.#expected = new Set(settings.usual)
@@ -61,18 +64,19 @@ export class OwnPlaces implements Claims {
     return this.#settings.usual.length > 0 && this.#expected.size === 0
   }
 
-  /** The first kid cannot know whether its program will listen at more. */
+  /** The first kid cannot know whether its program will listen on more addresses. */
   get patience(): number {
     return this.#settings.usual.length > 0 ? 1_000 : 100
   }
 
   claim(asked: Asked, server: Server): Claim {
-    // Such a server waits for one client, as for the data of FTP, or only tries whether the port is free for that.
+    // Such a server waits for a single client, like an FTP data port, or only probes whether the
+    // port is free.
     if (server.maxConnections <= 1) return 'alone'
     const type = this.#isForExport ? 'export' : 'listen'
     const probed = asked.port === 0 ? this.#probes?.takePort() : undefined
     const wanted = probed === undefined ? asked : { ...asked, port: probed }
-    // A port alone is for this machine.
+    // A bare port means loopback.
     const address =
       this.#isForExport && asked.host === undefined ? `${asked.port}` : addressOf(wanted)
     const answer = this.#ask({ type, address })
@@ -124,13 +128,19 @@ export class OwnPlaces implements Claims {
     return { number, name: address, fd, address }
   }
 
-  /** Blocks until the parent has answered: `server.address()` must be right as soon as `listen()` has returned. */
+  /**
+   * Blocks until the parent replies, because `server.address()` must be correct as soon as
+   * `listen()` returns.
+   */
   #ask(question: PlaceQuestion): PlaceAnswer {
     return requestSync<PlaceAnswer>(this.#settings.pipes, formatPlaceQuestion(question)) ?? noAnswer
   }
 }
 
-/** As in the option `listen`. Without a host, Node.js listens on all addresses. */
+/**
+ * Formats the request in the syntax of the option `listen`. Without a host, Node.js listens on all
+ * addresses.
+ */
 function addressOf({ path, host, port, fd, options = {} }: Asked): string {
   if (fd !== undefined) return `fd:${fd}`
   if (path !== undefined) {

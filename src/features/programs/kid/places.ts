@@ -1,11 +1,11 @@
-/** Decides which of the kid's listeners a program gets. Used each time that it calls `listen()`. */
+/** Decides which of the kid's listeners a program gets each time it calls `listen()`. */
 
 import type { ListenOptions, Server } from 'node:net'
 import type { Asked } from './asked.js'
 
-/** A listener of the kid, as a program may ask for it. */
+/** One of the kid's listeners and its address. */
 export interface Place {
-  /** Its number. */
+  /** The listener's number. */
   readonly number: number
   /** The path of a Unix socket. */
   readonly path?: string
@@ -13,31 +13,39 @@ export interface Place {
   readonly host?: string
 }
 
-/** What a program gets where it listens. */
+/** The result of a `listen()` call. */
 export type Claim =
-  /** These listeners. None: the program has them already. */
+  /** The listeners for this server. Empty if the program has already claimed them. */
   | readonly Place[]
-  /** There is none for it. Node.js opens one, which only this process has. */
+  /** No shared listener fits, so Node.js opens a socket for this process only. */
   | 'alone'
-  /** The code of the error that Node.js gives for such a place. */
+  /** The address cannot be opened: the error code to emit. */
   | { readonly code: string }
 
-/** Says which listeners a program gets. */
+/** Assigns listeners to a program's servers. */
 export interface Claims {
-  /** Whether the parent opens what the program asks for. If not, that gets the listeners that the option `listen` names. */
+  /**
+   * True if the parent opens whatever the program requests; false if the option `listen` fixes the
+   * listeners.
+   */
   readonly areOpened: boolean
   claim(asked: Asked, server: Server): Claim
-  /** The program listens nowhere, but exports something to serve. Returns where. */
+  /** The address for a program that exports an app instead of listening. */
   forExport(): ListenOptions
-  /** The program has closed its server. `atOnce`: Node.js is about to open the same address. */
+  /**
+   * Called when the program closes a server. `immediately`: Node.js is about to bind the same
+   * address.
+   */
   release(places: readonly Place[], atOnce: boolean): void
   /** The addresses at which the program is still expected to listen. */
   readonly missing: readonly string[]
-  /** The program has had its time for those. */
+  /** Stops waiting for the missing addresses. */
   dropMissing(): void
-  /** Whether the program needs to claim nothing more. */
+  /** Whether the program has claimed all expected listeners. */
   readonly areComplete: boolean
-  /** How long, in milliseconds, it may take from one `listen()` to the next before it is up without the rest. */
+  /**
+   * How long to wait for the next `listen()` call before the kid reports ready without the rest.
+   */
   readonly patience: number
 }
 
@@ -53,12 +61,12 @@ export const noClaims: Claims = {
   dropMissing() {},
 }
 
-/** The claims on the listeners of a kid. */
+/** Assigns the listeners that the option `listen` has opened. */
 export class KidClaims implements Claims {
   readonly areOpened = false
   readonly patience = 1_000
   readonly #free: Set<Place>
-  /** What the program has, and what it has asked for. */
+  /** The claimed listeners, each with the request that claimed them. */
   readonly #taken = new Map<readonly Place[], Asked>()
 
   constructor(places: readonly Place[]) {
@@ -76,13 +84,13 @@ export class KidClaims implements Claims {
       .map(({ path, port }) => path ?? `port ${port}`)
   }
 
-  /** The option `listen` keeps them open. */
+  /** Nothing to do: the option `listen` keeps them open. */
   dropMissing(): void {}
 
   claim(asked: Asked): readonly Place[] | 'alone' {
     const free = [...this.#free]
     const isThere = free.some((place) => isSame(asked, place))
-    // Programs listen at 127.0.0.1 and at ::1. The first of them may have got both.
+    // A program may listen on 127.0.0.1 and then on ::1, and its first call may have claimed both.
     if (!isThere && this.#isTaken(asked)) return []
     const places = placesFor(asked, free)
     if (places.length === 0) return 'alone'
@@ -108,9 +116,9 @@ export class KidClaims implements Claims {
 }
 
 /**
- * The listeners for what a program asks: those with its port or path, or else those of the first port that is free. Several
- * listeners may have the same port, at 127.0.0.1 and ::1 for example. A program that listens once gets them all, and one
- * that asks for each host gets each.
+ * Picks the listeners with the requested port or path, or else those of the first unclaimed port.
+ * Several listeners may share a port, such as 127.0.0.1 and ::1. A program that listens once gets
+ * all of them; one that names each host gets them one by one.
  */
 function placesFor(asked: Asked, free: readonly Place[]): Place[] {
   const [first] = [...free.filter((place) => isSame(asked, place)), ...free]
@@ -120,7 +128,7 @@ function placesFor(asked: Asked, free: readonly Place[]): Place[] {
   return exact.length > 0 ? exact : together
 }
 
-/** Whether the port or the path is the same. Port 0 is any. */
+/** Whether the port or path matches. Port 0 matches nothing. */
 function isSame(asked: Asked, place: Asked | Place): boolean {
   if (asked.path !== undefined) return asked.path === place.path
   return asked.port !== 0 && asked.port === place.port

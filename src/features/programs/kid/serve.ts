@@ -1,4 +1,4 @@
-/** Serves the connections of a kid with the servers that a program has made itself. Used with the option `app`. */
+/** Serves a kid's connections with the servers that the program creates itself (option `app`). */
 
 import { EventEmitter, once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
@@ -37,57 +37,63 @@ import { type Listening, type ServerEvents, Servers } from './servers.js'
 import { shareTickets } from './tickets.js'
 import { UnfinishedWork } from './unfinished/work.js'
 
-/** How long, in milliseconds, a program may take from its end to its first `listen()`. */
+/** How long to wait for a first `listen()` after the program's module has been evaluated. */
 const listensWithin = 1_000
 
-/** How long, in milliseconds, a program that has closed a server may take until it listens again. */
+/** How long to wait for a new `listen()` after the program closes a server. */
 const listensAgainWithin = 300
 
-/** Turns a limit off. */
+/** Disables a timeout. */
 const off = Number.POSITIVE_INFINITY
 
-/** A program whose servers get the connections of this kid. There is one in a process, made before the program runs. */
+/**
+ * The program whose servers get this kid's connections. One per process, created before the program
+ * runs.
+ */
 export class App {
   /** What the program takes for node:cluster, unless it is a worker of the real one. */
   readonly #cluster: ProgramCluster | undefined
   readonly #primary: UnitPrimary | undefined
   readonly #worker: UnitWorker | undefined
-  /** What the program does. `complete`: it listens everywhere, or has had its time for that. */
+  /**
+   * The program's progress. `complete`: it listens on all expected addresses, or the wait for them
+   * has timed out.
+   */
   readonly #news = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
-  /** What the program exports, if that is served. */
+  /** The program's exports, if they are served instead of its own server. */
   #exported: LoadedModule | undefined
   readonly #own: OwnKid
   readonly #claims: Claims
   readonly #role: Role
   readonly #servers: Servers
-  /** The server of each listener, by the listener's number. */
+  /** The server for each listener number. */
   readonly #byPlace = new Map<number, Listening>()
-  /** All ports at which clients have reached the program. */
+  /** The ports on which the program has listened. */
   readonly #ports = new Set<number>()
   readonly #attached = new WeakMap<Server, ReturnType<typeof attach>>()
-  /** Set when the features of the kid have begun. */
+  /** Set once the kid's features are attached. */
   #handling: Handling | undefined
   readonly #work: UnfinishedWork | undefined
   #isUp = false
-  /** The first connection has come. */
+  /** True after the first connection. */
   #serves = false
   #hasForked = false
   readonly #ready = once(this.#news, 'ready')
-  /** Settles when all servers so far have their keys for TLS. */
+  /** Settles when all servers so far have the shared TLS ticket keys. */
   #sharing: Promise<unknown> = Promise.resolve()
   #more: NodeJS.Timeout | undefined
-  /** Only for a program without clients. */
+  /** Set only for a program without clients. */
   readonly #connects: (() => boolean) | undefined
 
-  /** Takes over the servers of this process. */
+  /** Patches `net.Server` for this process. */
   constructor(own: OwnKid, claims: Claims, role: Role, inherited: readonly InheritedListener[]) {
     this.#own = own
     this.#claims = claims
     this.#role = role
-    // Parents of earlier releases do not send the option.
+    // Older parents do not send this option.
     if (this.#settings.waitForWork !== 'off') this.#work = new UnfinishedWork(own, this.#ports)
     this.#connects = this.#hasClients ? undefined : watchConnects()
-    // Any number of connections may wait until the program listens again.
+    // Any number of connections may be waiting for the next `listen()`.
     this.#news.setMaxListeners(0)
     const isWorker = this.#settings.primaryPid !== undefined
     const events: ServerEvents = {
@@ -96,7 +102,7 @@ export class App {
       alone: (place, server, asked) => {
         const worker = this.#worker
         if (worker) server.once('listening', () => worker.onListening(server, asked))
-        // A program that opens ports for its clients, as FTP does, knows that they are its own.
+        // A port that is opened for a client, as in FTP, is meant to be private to this kid.
         if (this.#serves || claims.areOpened || !this.#hasClients) return
         process.stderr.write(
           `the program also listens on ${place}, which only one kid can open: add it to listen\n`,
@@ -123,8 +129,8 @@ export class App {
   }
 
   /**
-   * Settles when the program listens at every listener, or when it has had its time for the others; with `waitReady`, not
-   * before it is ready.
+   * Settles when the program listens on all expected addresses, or the wait for the rest times out.
+   * With `waitReady`, also waits for `process.send('ready')`.
    */
   async listens(): Promise<Serving> {
     await this.#handle((socket, kid) => this.#begin(socket as ConnectionSocket, kid))
@@ -136,7 +142,7 @@ export class App {
       this.#news.emit('ready')
     } else if (!this.#hasClients) {
       await programOf(process.argv[1] ?? '', this.#own.load)
-      // Under node, the processes that it has forked would keep a primary alive.
+      // Under plain node, the workers that a primary has forked would keep it alive.
       startJob = exitWhenIdle(this.#own, this.#connects?.() === true, () => this.#hasForked)
     } else if (this.#byPlace.size === 0) this.#serveExport().catch(complain)
     if (!this.#claims.areComplete && !this.#isInUnit) {
@@ -170,7 +176,7 @@ export class App {
     return this.#hasForked || this.#worker !== undefined
   }
 
-  /** If not, the program is up when its module has run to its end. */
+  /** A program without clients is up as soon as its module has been evaluated. */
   get #hasClients(): boolean {
     return this.#settings.hasClients !== false
   }
@@ -196,17 +202,19 @@ export class App {
     this.#news.emit('ready')
   }
 
-  /** If the program exports something instead of listening, serves that: a function gets the connections, an app listens. */
+  /**
+   * If the program exports a connection handler or an app instead of listening, serves that export.
+   */
   async #serveExport(): Promise<void> {
     const [, path = ''] = process.argv
-    // If the program fails, Node.js says so itself.
+    // Node.js reports a failure of the program itself.
     const module = await programOf(path, this.#own.load).catch(() => undefined)
     const exported = module?.default
     const protocol = protocolOf(exported)
     if (protocol === undefined || this.#byPlace.size > 0) return
     await new Promise((resolve) => {
       const timer = setTimeout(resolve, listensWithin)
-      // A pending timer would be taken for one of the program's.
+      // Clear the timer, or it would count as pending work of the program.
       this.#news.once('complete', () => resolve(clearTimeout(timer)))
     })
     if (this.#byPlace.size > 0 || this.#hasForked) return
@@ -219,7 +227,7 @@ export class App {
     )
   }
 
-  /** Takes over an accepted descriptor. */
+  /** Wraps an accepted descriptor in a connection. */
   #serve(fd: number, kid: Kid): Held {
     if (!this.#serves) this.#work?.onFirstClient()
     this.#serves = true
@@ -227,11 +235,14 @@ export class App {
     return new AppConnection(fd, kid, this.#handling as Handling, server)
   }
 
-  /** Gives a connection to its server. If the program listens again in a moment, the connection waits for that. */
+  /**
+   * Passes a connection to its server. If there is none, waits briefly for the program to listen
+   * again.
+   */
   #begin(socket: ConnectionSocket, kid: Kid): unknown {
     const listening = this.#listeningAt(kid.listener)
     if (listening !== undefined) return this.#give(socket, kid, listening.server)
-    // What listens next may be closed at once: many programs try a port first.
+    // The next server may be closed again at once, because many programs probe a port first.
     return this.#listensAgain().then((again) => {
       if (again) return this.#begin(socket, kid)
       return void socket.destroy()
@@ -239,8 +250,8 @@ export class App {
   }
 
   /**
-   * The server for a listener. If the program has none there, it is that of another address with the same port: a port alone
-   * opens 127.0.0.1 and ::1, and clients of localhost try both.
+   * Finds the server for a listener, falling back to another address with the same port. A bare
+   * port opens 127.0.0.1 and ::1, and clients of `localhost` try both.
    */
   #listeningAt({ number, address }: KidListener): Listening | undefined {
     const own = this.#byPlace.get(number)
@@ -256,7 +267,7 @@ export class App {
     if (attached !== undefined) attached.begin(socket, kid)
     else {
       const slot = slotOf(kid)
-      // What is to end after a time keeps its slot.
+      // With connectionTimeout, a connection keeps its slot so that the timeout applies.
       const mayRest = this.#settings.connectionTimeout === undefined && !encrypts(server)
       if (slot !== undefined && mayRest) (socket.owner as AppConnection).mayRest(slot)
       server.emit('connection', socket)
@@ -285,14 +296,14 @@ export class App {
   }
 
   /**
-   * The program may listen at more places, and then it is up when it has them too. In a reload the
-   * old kids stay until this kid is up, so it waits long for the ports that they serve.
+   * Waits for further `listen()` calls before the kid reports ready. In a reload the old kids keep
+   * serving until then, so the wait for their ports can be long.
    */
   #awaitMore(): void {
     const claims = this.#claims
     const portWaitMs = claims.missing.length > 0 ? this.#portWaitMs : 0
     const giveUp = () => {
-      // What it has tried may be closed again.
+      // The program may have closed the port again after probing it.
       if (this.#byPlace.size === 0 || this.#hasForked) return
       if (portWaitMs > 0) {
         const waited = `${Math.round(portWaitMs / 1_000)} s`
@@ -308,7 +319,10 @@ export class App {
     this.#more = setTimeout(giveUp, Math.max(claims.patience, portWaitMs))
   }
 
-  /** A release that drops a port must still be up within `readyTimeout`, which counts from the spawn. */
+  /**
+   * A release that drops a port must still be up within `readyTimeout`, which counts from the
+   * spawn.
+   */
   get #portWaitMs(): number {
     const { portWaitMs = 0, readyTimeout, given } = this.#settings
     if (!given.includes('readyTimeout')) return portWaitMs
@@ -319,7 +333,7 @@ export class App {
     for (const { number } of places) this.#byPlace.delete(number)
     this.#onServersChanged()
     if (this.#byPlace.size > 0 || !this.#isUp || this.#isInUnit) return
-    // A kid whose program listens nowhere is of no use.
+    // Replace the kid if its program no longer listens anywhere.
     void this.#listensAgain().then((again) => {
       if (!again && !this.#hasForked) this.#recycle()
     })
@@ -340,7 +354,7 @@ export class App {
     if (this.#isUp) this.#own.leaveAfterClose()
   }
 
-  /** Settles when the program listens again, or with false when it has had its time for that. */
+  /** Resolves with true when the program listens again, or with false after a timeout. */
   #listensAgain(): Promise<boolean> {
     const signal = AbortSignal.timeout(listensAgainWithin)
     return once(this.#news, 'listens', { signal }).then(
@@ -349,7 +363,7 @@ export class App {
     )
   }
 
-  /** The program's server has limits of its own, and Node.js keeps them. */
+  /** Our timeouts are off, because Node.js enforces those of the program's own server. */
   get #limits(): HttpLimits {
     return {
       ...httpLimits({ headersTimeout: off, requestTimeout: off, sendTimeout: off }),
@@ -368,11 +382,15 @@ export class App {
   }
 }
 
-/** WebSockets and the like live long, so they keep no slot. The program itself tells them to end, when it hears SIGTERM. */
+/**
+ * WebSockets and similar connections are long-lived, so they release their slot. The program closes
+ * them itself on SIGTERM.
+ */
 function letGo(socket: Socket, kid: Kid): void {
   try {
     kid.detach(socket, { status: () => 'upgraded', terminate: () => {} })
   } catch {
-    // The kid has as many of them as it may, or this one has just ended. It keeps its slot.
+    // The kid has reached maxDetached, or the socket has just closed. The connection keeps its
+    // slot.
   }
 }

@@ -1,4 +1,7 @@
-/** Takes over the servers of a program that listens by itself: `listen()` gets a listener of the kid, and opens nothing. */
+/**
+ * Patches `net.Server`, so that a program's `listen()` claims one of the kid's listeners instead of
+ * opening a socket.
+ */
 
 import { lookup } from 'node:dns'
 import { type AddressInfo, isIP, Server } from 'node:net'
@@ -12,30 +15,33 @@ import { type Asked, askedOf } from './asked.js'
 import { publishListen } from './channels.js'
 import type { Claim, Claims, Place } from './places.js'
 
-/** A server of the program that listens. */
+/** A server on which the program has called `listen()`. */
 export interface Listening {
   readonly server: Server
-  /** The listeners whose connections the server gets. */
+  /** The listeners that feed this server. */
   readonly places: readonly Place[]
-  /** What the program asked for. */
+  /** The arguments of `listen()`. */
   readonly asked: Asked
 }
 
-/** Hears what the program does with its servers. */
+/** Callbacks for what the program does with its servers. */
 export interface ServerEvents {
   listening(listening: Listening): void
   closed(listening: Listening): void
-  /** The program listens on a place for which there is no listener. Node.js opens it, in each kid. */
+  /**
+   * The program listens on an address without a shared listener, so Node.js opens it separately in
+   * each kid.
+   */
   alone(place: string, server: Server, asked: Asked): void
 }
 
-/** The methods of Node.js, for servers that have no listener of ours. */
+/** The original methods, for servers that have no shared listener. */
 const { listen, close, address, getConnections } = Server.prototype
 const listening = Object.getOwnPropertyDescriptor(Server.prototype, 'listening')?.get
 
 /**
- * Replaces methods of `net.Server`, on which all servers of Node.js are built. Each replacement does what Node.js documents,
- * and passes on what is not about our listeners.
+ * Replaces methods of `net.Server`, the base class of all Node.js servers. Each replacement keeps
+ * the documented behavior, and calls the original for servers without a shared listener.
  */
 export class Servers {
   readonly #claims: Claims
@@ -43,14 +49,14 @@ export class Servers {
   /** Whether this is a worker of the real node:cluster. */
   readonly #isWorker: boolean
   readonly #listening = new Map<Server, Listening>()
-  /** How many connections of the kid each server has. It may have closed, or listen again. */
+  /** Open connections per server, which may have been closed or reopened since. */
   readonly #connections = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
   readonly #resolving = new Map<Server, Asked>()
   /** Whether a server gets only a listener with the very port or path that it asks for. */
   #isExact = false
 
-  /** Replaces the methods, for the whole process. Call it before the program runs. */
+  /** Patches the prototype for the whole process. Call it before the program runs. */
   constructor(claims: Claims, events: ServerEvents, isWorker = false) {
     this.#isWorker = isWorker
     this.#claims = claims
@@ -61,11 +67,13 @@ export class Servers {
         if (servers.#listening.has(this)) throw listensAlready()
         servers.#resolving.delete(this)
         const asked = this.listening ? undefined : askedOf(args)
-        // A service manager may have handed it in, and then all kids have it. Otherwise the program has opened it itself.
+        // With dynamic listeners the fd may come from socket activation, which all kids share.
+        // Otherwise the program opened it itself.
         const isTheirs = asked?.fd !== undefined && !claims.areOpened
         if (asked === undefined || isTheirs) listenAlone(this, args)
         else {
-          // It stays if this fails, and hears when the program listens elsewhere.
+          // As in Node.js, the callback stays registered after a failure and fires on a later
+          // `listen()`.
           if (asked.callback !== undefined) this.once('listening', asked.callback)
           servers.#listen(this, asked)
         }
@@ -124,7 +132,10 @@ export class Servers {
     return [...this.#listening.keys()]
   }
 
-  /** Prepares a connection for a server, or drops it if that has as many as it wants. Returns whether the server gets it. */
+  /**
+   * Prepares a socket for a server and returns true, or drops it if the server is at
+   * `maxConnections`.
+   */
   admit(server: Server, socket: ConnectionSocket): boolean {
     const count = this.#connections.get(server) ?? 0
     if (!admit(server, count, socket)) return false
@@ -146,7 +157,8 @@ export class Servers {
   #listen(server: Server, asked: Asked): void {
     const { host = '', signal } = asked
     if (this.#claims.areOpened && host !== '' && isIP(host) === 0) {
-      // Programs compare the address of their server with the others of that name: Fastify listens at all of localhost.
+      // Resolve the name first. Programs compare `server.address()` with its other addresses:
+      // Fastify listens on all those of `localhost`.
       this.#resolving.set(server, asked)
       const isWanted = () => this.#resolving.get(server) === asked
       onAbort(signal, () => isWanted() && server.close())
@@ -222,17 +234,20 @@ function onAbort(signal: AbortSignal | undefined, listener: () => void): void {
   else signal?.addEventListener('abort', listener, { once: true })
 }
 
-/** Has Node.js open the place that a server has asked for. */
+/** Lets Node.js open the requested address for this process only. */
 function openAlone(server: Server, { callback, options, ...place }: Asked): void {
   listenAlone(server, [{ ...options, ...place, exclusive: true }])
 }
 
-/** In a cluster, Node.js would ask the primary. */
+/** Calls the original `listen`, which in a cluster worker would ask the primary. */
 function listenAlone(server: Server, args: readonly unknown[]): void {
   asPrimary(() => Reflect.apply(listen, server, args))
 }
 
-/** A server without places is at what it asked for: another of the program gets the connections there. */
+/**
+ * A server without listeners reports the address that it requested; another server of the program
+ * gets those connections.
+ */
 function addressOf(
   { places: [first], asked }: Listening,
   isAsAsked: boolean,
@@ -243,14 +258,19 @@ function addressOf(
   return path ?? { address: host, family: host.includes(':') ? 'IPv6' : 'IPv4', port }
 }
 
-/** Whether the second to ask for a place would not get it from Node.js. Of one port, each host may have its own server. */
+/**
+ * Whether Node.js would fail the second request with EADDRINUSE. Different hosts may share a port.
+ */
 function isSamePlace(asked: Asked, other: Asked): boolean {
   if (asked.path !== undefined) return asked.path === other.path
   if (asked.fd !== undefined) return asked.fd === other.fd
   return asked.port !== 0 && asked.port === other.port && asked.host === other.host
 }
 
-/** The error of Node.js for a place that cannot be opened. Programs that look for a free port wait for it. */
+/**
+ * Creates Node's error for an address that cannot be opened. Programs that search for a free port
+ * rely on it.
+ */
 function refusal({ path, host = '::', port }: Asked, code: string): Error {
   const place = path === undefined ? { address: host, port } : { address: path }
   const errno = -((constants.errno as Record<string, number>)[code] ?? 0)
@@ -259,13 +279,13 @@ function refusal({ path, host = '::', port }: Asked, code: string): Error {
   return Object.assign(new Error(text), { code, errno, syscall: 'listen', ...place })
 }
 
-/** The error of Node.js for a server that listens twice. */
+/** Node's error for a second `listen()`. */
 function listensAlready(): Error {
   const text = 'Listen method has been called more than once without closing.'
   return Object.assign(new Error(text), { code: 'ERR_SERVER_ALREADY_LISTEN' })
 }
 
-/** The error of Node.js for a server that is closed twice. */
+/** Node's error for a second `close()`. */
 function notRunning(): Error {
   return Object.assign(new Error('Server is not running.'), { code: 'ERR_SERVER_NOT_RUNNING' })
 }

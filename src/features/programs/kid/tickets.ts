@@ -1,4 +1,7 @@
-/** Lets a client resume its TLS session at any kid of a program: all kids get the keys of the first. Used when a server listens. */
+/**
+ * Shares the TLS ticket keys of a program's first kid with the others, so that a client can resume
+ * its session at any kid.
+ */
 
 import { createHash } from 'node:crypto'
 import type { Server } from 'node:net'
@@ -8,7 +11,7 @@ import type { Channel } from '../../messages/ipc/channel.js'
 import { ticketsType } from '../cluster.js'
 import type { Asked } from './asked.js'
 
-/** What a server says of its rules for clients. Node.js keeps there what the program has given. */
+/** The client certificate options, which Node.js stores on the server. */
 interface Rules {
   readonly requestCert?: boolean
   readonly rejectUnauthorized?: boolean
@@ -16,8 +19,8 @@ interface Rules {
 }
 
 /*
- * Node.js makes keys for each server. node:cluster gives those of one process to all others too. So a program that sets keys of its
- * own has the same in all kids, and these stay.
+ * Node.js generates ticket keys per server, and node:cluster copies those of one worker to the
+ * rest. A program that sets its own keys has the same ones in every kid, and keeps them.
  */
 export async function shareTickets(server: Server, asked: Asked, parent: Channel): Promise<void> {
   if (!encrypts(server)) return
@@ -25,18 +28,19 @@ export async function shareTickets(server: Server, asked: Asked, parent: Channel
   const own = secure.getTicketKeys()
   try {
     const keys = await parent.ask(ticketsType, [nameOf(secure, asked), own.toString('base64')])
-    // The program may have set others meanwhile.
+    // The program may have set its own keys meanwhile.
     if (typeof keys === 'string' && secure.getTicketKeys().equals(own)) {
       secure.setTicketKeys(Buffer.from(keys, 'base64'))
     }
   } catch {
-    // The parent does not answer, or is of an earlier release. Clients begin a new session at each kid.
+    // The parent did not reply, or is an older release. Clients then do a full handshake with each
+    // kid.
   }
 }
 
 /**
- * The same in all kids. A ticket says that its client was let in, so one of another server must not do, nor one that was given
- * under other rules.
+ * Identifies a server across kids. A ticket proves that its client was authorized, so it must not
+ * be valid for another server or under other client certificate options.
  */
 function nameOf(server: TlsServer, { path, host = '', port }: Asked): string {
   const { requestCert, rejectUnauthorized, ca } = server as Rules

@@ -1,4 +1,7 @@
-/** Warns when a program asks for another address on a port that is already open: that needs a restart. */
+/**
+ * Warns when a program requests a different address on a port that is already open, which needs a
+ * restart.
+ */
 
 import type { KidNumber, ListenerNumber } from '../../../core/numbers.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
@@ -6,18 +9,18 @@ import type { Parent } from '../../../parent/loop/parent.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 
 /*
- * The kernel does not let 127.0.0.1:80 listen beside 0.0.0.0:80, and closing the old socket would
- * reset its clients. So the program gets the old socket. Many programs probe their port at several
- * addresses first, so only what a kid still holds when it is up counts.
+ * The kernel does not allow 127.0.0.1:80 next to 0.0.0.0:80, and closing the old socket would reset
+ * its clients. So the program gets the old socket. Many programs first probe their port on several
+ * addresses, so only the requests that a kid still holds when it is up count.
  */
 export class KeptAddresses {
-  /** The addresses that each kid has asked for at each of its listeners. */
+  /** The addresses that each kid has requested, per listener. */
   readonly #asked = new Map<KidNumber, Map<ListenerNumber, string[]>>()
   #warned = { generation: 0, texts: new Set<string>() }
 
   onListen(kid: KidNumber, listener: ListenerNumber, address: string): void {
     const ofKid = this.#asked.get(kid) ?? new Map<ListenerNumber, string[]>()
-    // A kid may ask any number of times.
+    // Bounded, because a kid can send any number of requests.
     const addresses = [...(ofKid.get(listener) ?? []).slice(0, 3), address]
     this.#asked.set(kid, ofKid.set(listener, addresses))
   }
@@ -26,7 +29,7 @@ export class KeptAddresses {
     this.#asked.get(kid)?.delete(listener)
   }
 
-  /** The warnings that are new in this generation. */
+  /** Returns the warnings that have not been returned yet in this generation. */
   takeWarnings({ state, listeners }: Parent): string[] {
     const warnings: string[] = []
     for (const [number, ofKid] of this.#asked) {

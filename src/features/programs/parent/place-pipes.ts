@@ -1,4 +1,4 @@
-/** The two pipes on which a program's kid asks for listeners. Only if programs listen themselves. */
+/** The parent's end of the two pipes on which a program's kid requests listeners. */
 
 import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
 import {

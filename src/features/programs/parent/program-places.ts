@@ -1,4 +1,4 @@
-/** Opens listeners when programs call `listen()`, for all kids at once. One for each server whose programs listen themselves. */
+/** Opens a listener for all kids when a program calls `listen()`. One instance per server. */
 
 import type { Kid } from '../../../core/kids/kid-record.js'
 import { minPortWaitMs, portWaitMs } from '../../../core/listeners/program-places.js'
@@ -36,21 +36,21 @@ import { pipesForPlaces } from './place-pipes.js'
 export class ProgramPlaces {
   readonly sockets = new UnboundSockets()
   readonly keptAddresses = new KeptAddresses()
-  /** Why a place could not be opened, if that was the last answer. Most programs end then. */
+  /** The error of the last request, if it failed. Most programs exit after that. */
   refused: ListenError | undefined
   readonly #parent: Parent
   readonly #handed: number
   readonly #isTrial: boolean
-  /** Which socket a listener was that kids have inherited. */
+  /** For each listener, the id of the inherited unbound socket that it was made from. */
   readonly #spares = new Map<ListenerNumber, number>()
   /** Which kid has opened each listener of `listen(0)`. */
   readonly #openers = new Map<ListenerNumber, KidNumber>()
-  /** One question after another: two kids may ask for the same place at the same time. */
+  /** Serializes requests, because two kids may ask for the same address at once. */
   #last: Promise<unknown> = Promise.resolve()
 
   /**
-   * The first `handed` listeners were handed in by a service manager. `isTrial`: the program is only tried, so a place that another
-   * server has counts as opened, and this one opens another.
+   * The first `activatedCount` listeners come from socket activation. In a trial run (`isTrial`),
+   * an address that another server holds is replaced with a free one.
    */
   constructor(parent: Parent, handed: number, isTrial: boolean) {
     this.#parent = parent
@@ -58,7 +58,7 @@ export class ProgramPlaces {
     this.#isTrial = isTrial
   }
 
-  /** What a kid gets that is started now. */
+  /** The pipes, spare sockets and settings for a kid that is about to be spawned. */
   forKid({ number: kid, workerOf }: KidNumbers, open: OpenPipe): KidPart {
     const { kidFds, ...pipes } = pipesForPlaces(
       open,
@@ -86,14 +86,14 @@ export class ProgramPlaces {
     }
   }
 
-  /** Never rejects. */
+  /** Queues a request behind earlier ones. Never rejects. */
   #ask(kid: KidNumber, question: PlaceQuestion): Promise<PlaceAnswer> {
     const answer = this.#last.then(() => this.#answer(kid, question))
     this.#last = answer
     return answer
   }
 
-  /** The listeners that all kids serve which are up. The program of one more kid will probably ask for them too. */
+  /** The listeners that every running kid serves, and that a new kid will probably claim too. */
   #usual(): ListenerNumber[] {
     const { state } = this.#parent
     const up = [...state.kids.values()].filter((kid) => kid.stage === 'up' && !isWorker(kid))
@@ -103,7 +103,10 @@ export class ProgramPlaces {
     return this.#listeners((_, number) => up.every((kid) => serves(kid, number)))
   }
 
-  /** The numbers of the listeners that are so. Those that programs have closed are no longer open. */
+  /**
+   * The numbers of the matching listeners. With `isOpen` false, searches those that programs have
+   * closed.
+   */
   #listeners(
     isSo: (address: SocketAddress, number: ListenerNumber) => boolean | undefined,
     isOpen = true,
@@ -120,7 +123,7 @@ export class ProgramPlaces {
     const { state } = this.#parent
     if ('listener' in question) {
       const { type, listener } = question
-      // A kid may name any number. It can free only what its program has asked for.
+      // The number is untrusted. A kid may free only a listener that its program has claimed.
       const { listensAt, stage } = state.kids.get(kid) ?? {}
       // The program has looked for a free port, as get-port does. Now that port must be free.
       const wasProbe = stage === 'pending' && this.#openers.get(listener) === kid
@@ -129,7 +132,7 @@ export class ProgramPlaces {
       return { type: 'alone' }
     }
     this.refused = undefined
-    // The server stops, and the kid does in a moment. Until then its program listens nowhere.
+    // The server is stopping and the kid will follow. Until then its program gets no listeners.
     if (hasClosedAll(state)) return this.#at([])
     const answer = await this.#find(kid, question)
     // The kid may have died meanwhile.
@@ -144,14 +147,15 @@ export class ProgramPlaces {
     this.#parent.tell({ type: 'listens', kid, listener, on: false, atOnce })
   }
 
-  /** Opens an address, or finds the listener that has its port. */
+  /** Opens an address, or returns the listener that already has its port. */
   async #openTcp(kid: KidNumber, address: TcpAddress): Promise<PlaceAnswer> {
     const { state } = this.#parent
     const place = formatListenAddress(address)
     const [open] = this.#listeners((its) => formatListenAddress(its) === place)
     for (const listener of open === undefined ? this.#listeners(hasPort(address)) : []) {
       const { closedBy } = listenerOf(state, listener)
-      // The program moves its server to another address. A successor that starts only probes.
+      // A running program is moving its server to another address. One that is still starting is
+      // only probing.
       const moves = closedBy?.kid === kid && state.kids.get(kid)?.stage === 'up'
       if (moves) this.#close(kid, listener, true)
     }
@@ -207,14 +211,14 @@ export class ProgramPlaces {
     try {
       address = parseListenAddress(text)
     } catch {
-      // An abstract name, for example.
+      // For example an abstract socket name.
       return { type: 'alone' }
     }
     const has = this.#parent.state.kids.get(kid)?.listensAt
     const lacking = this.#listeners((_, number) => !has?.has(number))
     const isFirst = (has?.size ?? 0) === 0
     if (type === 'export' && isFirst && lacking.length > 0) return this.#at(lacking)
-    // The first listeners of a kid have these descriptors.
+    // A kid's first descriptors are the socket-activated listeners.
     const handed = address.kind === 'fd' ? address.fd - firstListener : -1
     if (handed >= 0 && handed < this.#handed) return this.#at([handed])
     if (address.kind === 'loopback') return this.#open(address)
@@ -227,7 +231,7 @@ export class ProgramPlaces {
     const place = formatListenAddress(address)
     const [there] = this.#listeners((its) => formatListenAddress(its) === place)
     if (there !== undefined) {
-      // Many programs remove the file before they listen.
+      // Many programs unlink the socket file before they listen.
       const { file } = this.#parent.listeners[there] ?? {}
       if (file !== undefined) linkBack(file)
       return this.#at([there])
@@ -245,13 +249,14 @@ export class ProgramPlaces {
     const identity = identityOf(options)
     const isForeign = identity?.changes === true
     if (isForeign && state.pool.everUp) {
-      // At the start a program gets what this process may open. Later, whoever has taken over a kid must not.
+      // At startup a program may use the parent's privileges. Later it may not, because a kid could
+      // be compromised.
       if (address.kind === 'unix') return { type: 'alone' }
       if (address.kind === 'tcp' && isPrivileged(address.port))
         return { type: 'failed', code: 'EACCES' }
     }
     const place = formatListenAddress(address)
-    // The program has closed its server there before.
+    // Reuse a socket that the program closed earlier at this address.
     const [shut] = this.#listeners(
       (its) => its.kind === 'tcp' && formatListenAddress(its) === place,
       false,
@@ -275,8 +280,9 @@ export class ProgramPlaces {
         return { type: 'alone', isFull: true, max }
       }
       if (code === 'EADDRINUSE') {
-        // A program that tries its port at one address, and then listens at another, finds its own server there if it is not
-        // the first kid. What was free for the first must be free for all.
+        // A program may probe its port on one address and then listen on another. In later kids the
+        // probe collides with the server's own listener, but it must succeed as it did in the first
+        // kid.
         const [ours] = this.#listeners(hasPort(address))
         if (ours !== undefined) return this.#at([ours])
         if (this.#isTrial) return this.#open(elsewhere(address))
@@ -296,8 +302,9 @@ export class ProgramPlaces {
 }
 
 /**
- * How long a kid that starts now waits for the ports of the old kids. undefined unless it is the
- * first of a reload: otherwise no kid leaves for it, or a new kid serves these ports already.
+ * How long a new kid waits for its program to listen on the old kids' ports. Undefined unless it is
+ * the first kid of a reload: otherwise no old kid drains for it, or a new kid already serves those
+ * ports.
  */
 export function portWaitInReload(
   { kids, generations }: State,
@@ -314,13 +321,13 @@ function hasPort(address: ListenAddress): (its: SocketAddress) => boolean {
   return (its) => address.kind === 'tcp' && its.kind === 'tcp' && its.port === address.port
 }
 
-/** A free place like this one. */
+/** A free address of the same kind. */
 function elsewhere(address: ListenAddress): ListenAddress {
   if (address.kind === 'unix') return { ...address, path: `${address.path}.${process.pid}` }
   return 'port' in address ? { ...address, port: 0 } : address
 }
 
-/** Whether only privileged users may open this port. */
+/** Whether the port is below `ip_unprivileged_port_start`. */
 function isPrivileged(port: number): boolean {
   const first = readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start')
   return port > 0 && port < Number(first === '' ? 1_024 : first)

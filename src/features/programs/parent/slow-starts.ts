@@ -1,4 +1,7 @@
-/** Names kids of programs that take long to start, and what they have open by then. One for each server whose kids are programs. */
+/**
+ * Warns about programs that are slow to call `listen()`, and lists the ports that they have opened
+ * in other ways.
+ */
 
 import { performance } from 'node:perf_hooks'
 import type { KidNumber } from '../../../core/numbers.js'
@@ -7,10 +10,9 @@ import type { Preforker } from '../../../parent/server/preforker.js'
 import { openFilesOf, readOrEmpty } from '../../../system/processes/proc.js'
 import { parseListeners, parseUdpPorts } from '../../taken-ports/tcp-listeners.js'
 
-/** How long a start may take without a word, in milliseconds. */
 const usual = 10_000
 
-/** For servers whose kids are programs. */
+/** Does nothing unless the server runs a program. */
 export function nameSlowStarts(server: Preforker): Attached {
   const named = new Set<KidNumber>()
   return {
@@ -39,8 +41,8 @@ export function nameSlowStarts(server: Preforker): Attached {
 }
 
 /**
- * The ports that a process has opened without this one: by native code, in a thread, or for datagrams. It has all that are open
- * here too. Only Linux tells.
+ * The ports that a kid opened without the parent: from native code, in a worker thread, or for UDP.
+ * Sockets that the parent also holds are inherited, and so excluded. Linux only.
  */
 function openedBy(pid: number): string[] {
   const ours = new Set(openFilesOf(process.pid).map(([, file]) => file))

@@ -1,9 +1,12 @@
-/** The keys with which the servers of a program make session tickets. All kids of a generation have the same. */
+/**
+ * Stores the TLS session ticket keys of a program's servers, so that all kids of a generation share
+ * them.
+ */
 
-/** How many servers of a program have their keys shared. */
+/** Keys are stored for at most this many servers. */
 const mostServers = 100
 
-/** A key of Node.js, and a hash, in base64. */
+/** A 48-byte ticket key and a SHA-256 hash, both in base64. */
 const isKey = /^[\w+/]{64}$/
 const isHash = /^[\w+/]{43}=$/
 
@@ -12,8 +15,9 @@ export class Tickets {
   readonly #keys = new Map<string, string>()
 
   /**
-   * A kid says which server it has, and which keys that would use alone. Returns those of the first kid. Other generations have
-   * others, because a reload may change who is let in. @throws TypeError if the kid says anything else
+   * Takes a kid's `[serverHash, key]` and returns the key of the first kid that sent that hash.
+   * Each generation gets new keys, because a reload may change which clients are authorized.
+   * @throws TypeError if the message is malformed
    */
   take(generation: number, said: unknown): string {
     const [server, key] = Array.isArray(said) ? said : []

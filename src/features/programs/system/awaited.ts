@@ -1,4 +1,7 @@
-/** Finds the connections on which this process waits for an answer, whoever has opened them. Asked when a kid is to leave. */
+/**
+ * Uses TCP_INFO to find the connections on which this process is waiting for a response, whichever
+ * library opened them. Used while a kid drains.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { binding } from '../../../system/binding.js'
@@ -6,21 +9,21 @@ import { pollEnd } from '../../../system/descriptors.js'
 import { namesIn } from '../../../system/processes/proc.js'
 import { connectionEnds } from '../../../system/sockets/connection-ends.js'
 
-/** What the kernel knows of a conversation over TCP. Ages are in milliseconds, in steps of up to 10. */
+/** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
 export interface Conversation {
-  /** Of the data that this process has sent last, and that has come last. A connection begins with both. */
+  /** Time since data was last sent and last received. Both start at the connect. */
   readonly sent: number
   readonly received: number
-  /** Of the last acknowledgement by the other side, which may come with data or alone. */
+  /** Time since the peer's last ACK, with or without data. */
   readonly acknowledged: number
-  /** How much was sent and is not acknowledged, in segments. */
+  /** The number of unacknowledged segments. */
   readonly inFlight: number
-  /** How many segments with data have gone and come. */
+  /** The number of data segments sent and received. */
   readonly sentCount: number
   readonly receivedCount: number
 }
 
-/** Where that is in `struct tcp_info`, in words of 4 bytes. Linux only ever adds behind it. */
+/** Offsets in `struct tcp_info`, in 32-bit words. Linux only ever appends fields. */
 const words = {
   inFlight: 6,
   sent: 11,
@@ -31,20 +34,22 @@ const words = {
 }
 const length = 40
 
-/** Of the kernel's clock, in milliseconds. */
+/** The coarsest resolution of the kernel's clock. */
 const longestStep = 10
 
-/** Probes of a connection that rests are acknowledged too. They come a second after its last data at the earliest. */
+/**
+ * TCP keep-alive probes are acknowledged too. They start at least one second after the last data.
+ */
 const probedAfter = 1_000
 
-/** Whether this process has spoken last. */
+/** Whether this process sent the last data on the connection. */
 export function waitsForAnswer(conversation: Conversation): boolean {
   const { sent, received, acknowledged, inFlight, sentCount, receivedCount } = conversation
   if (inFlight > 0) return true
   if (sent !== received) return sent < received
-  // Both were within one step of the kernel's clock.
+  // The last send and the last receive fell within one tick of the kernel's clock.
   if (receivedCount === 0) return sentCount > 0
-  // An answer acknowledges its question. What is acknowledged after the answer is the next question.
+  // A response acknowledges its request. A later ACK must be for the next request.
   const later = received - acknowledged
   return later > 0 && later < probedAfter
 }
@@ -56,14 +61,16 @@ export interface Awaited {
 }
 
 /**
- * The TCP connections on which this process has spoken last, or has not read yet what has come after `since`, a time of
- * `performance.now()`. What is older, it does not want to read. None if the system does not tell (Linux does).
+ * The TCP connections on which this process sent last, or has unread data that arrived after
+ * `since` (on the `performance.now()` clock). Older unread data is assumed to be unwanted. Empty
+ * except on Linux.
  */
 export function awaitedAnswers(since = Number.POSITIVE_INFINITY): Awaited[] {
   const found: Awaited[] = []
   for (const name of namesIn('/proc/self/fd')) {
     const fd = Number(name)
-    // In this order, an answer is either awaited or unread, whenever it comes.
+    // With this order of checks, a response counts as either pending or unread, whenever it
+    // arrives.
     const isOpen = pollEnd(fd) === 'open'
     const conversation = conversationAt(fd)
     if (conversation === undefined) continue
@@ -78,7 +85,7 @@ export function awaitedAnswers(since = Number.POSITIVE_INFINITY): Awaited[] {
   return found
 }
 
-/** Undefined for a file, a pipe, or a descriptor that was closed meanwhile. */
+/** Returns undefined for a file, a pipe, or a descriptor that has just been closed. */
 function conversationAt(fd: number): Conversation | undefined {
   const info = new Uint32Array(length)
   const size = binding.readOption(fd, 'TCP_INFO', new Uint8Array(info.buffer))

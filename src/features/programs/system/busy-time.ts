@@ -1,4 +1,4 @@
-/** How long this process has computed, or wanted to. Asked when a kid is to leave. */
+/** Measures whether this process is using or waiting for a CPU. Used while a kid drains. */
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { namesIn } from '../../../system/processes/proc.js'
@@ -6,8 +6,8 @@ import { namesIn } from '../../../system/processes/proc.js'
 const threads = '/proc/self/task'
 
 /**
- * For how many milliseconds the threads of this process have computed or have waited for a core, together. On a busy machine they
- * may get little of it. Where the system does not tell of threads, only what they have got.
+ * Total time that all threads have run or waited in the run queue. Waiting counts because a loaded
+ * machine may give them little CPU. Without /proc, falls back to the CPU time used.
  */
 export function busyTime(): number {
   let sum = 0
@@ -21,8 +21,8 @@ export function busyTime(): number {
 }
 
 /**
- * Whether a thread beside the main one computes, or waits for a core. The kernel counts a wait only once it is over, and on a
- * very busy machine that takes a while.
+ * Whether a thread other than the main one is runnable. schedstat counts a wait only when it is
+ * over, which can take a while on a loaded machine.
  */
 export function hasBusyThread(): boolean {
   return threadsOf().some((thread) => {
@@ -32,7 +32,7 @@ export function hasBusyThread(): boolean {
   })
 }
 
-/** All but the one of a profiler, which takes its samples as long as the process lives. */
+/** All threads except V8's profiler, which samples for as long as the process lives. */
 function threadsOf(): string[] {
   return namesIn(threads).filter((thread) => !readThreadFile(thread, 'comm').startsWith('v8:Prof'))
 }
@@ -40,7 +40,7 @@ function threadsOf(): string[] {
 /** Shared by all reads. With the buffers of readFileSync(), a drain took 30 MB more. */
 const buffer = Buffer.allocUnsafe(1_024)
 
-/** Empty if the thread has ended meanwhile, or if this is not Linux. */
+/** Returns an empty string if the thread has exited, or if this is not Linux. */
 function readThreadFile(thread: string, name: string): string {
   let fd: number | undefined
   try {

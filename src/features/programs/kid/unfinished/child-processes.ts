@@ -9,10 +9,10 @@ import { isUnreferenced, watchRefs } from './refs.js'
 const outputGraceMs = 100
 
 export class ChildProcesses {
-  /** When each was started. */
+  /** The start time of each running child. */
   readonly #running = new Map<ChildProcess, number>()
 
-  /** Tracks all that are started from now on. */
+  /** Tracks every child that is spawned from now on. */
   constructor() {
     subscribe('child_process', (message) => {
       const { process: child } = message as { process: ChildProcess }
@@ -22,7 +22,7 @@ export class ChildProcesses {
     })
   }
 
-  /** Children that are running now belong to no request: they are long-lived. */
+  /** Ignores the children that are running now: they are long-lived and belong to no request. */
   markBackground(): void {
     this.#running.clear()
   }

@@ -1,4 +1,6 @@
-/** Knows which sockets and child processes a program has unref'd. They have no `hasRef()`. */
+/**
+ * Tracks which sockets and child processes a program has unref'd, because they have no `hasRef()`.
+ */
 
 const unreferenced = new WeakSet<object>()
 

@@ -1,25 +1,28 @@
-/** Knows on which connections a program waits for an answer over HTTP. Used when a kid is to leave. */
+/**
+ * Tracks a program's outbound HTTP requests that are still waiting for a response, so that draining
+ * can wait for them.
+ */
 
 import { subscribe } from 'node:diagnostics_channel'
 import type { ClientRequest } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Awaited } from '../../system/awaited.js'
 
-/** What Node.js tells of a request by `fetch`, which has an object of its own for it. */
+/** The diagnostics_channel message of undici, which implements `fetch`. */
 interface Fetched {
   readonly request: { readonly upgrade: unknown }
   readonly socket: Socket
 }
 
 /**
- * The kernel cannot tell this over TLS: what comes last before the answer is often a ticket for the session, which a server sends
- * after the question.
+ * TCP_INFO cannot detect a pending request over TLS: the server often sends a session ticket after
+ * the request, which looks like a response.
  */
 export class OwnRequests {
-  /** The requests without an answer, each with its connection. */
+  /** The socket of each pending request. */
   readonly #sockets = new Map<object, Socket>()
 
-  /** Hears of all requests from now on. */
+  /** Subscribes to the diagnostics channels of node:http and undici. */
   constructor() {
     const answered = (told: unknown) =>
       void this.#sockets.delete((told as { request: object }).request)
@@ -27,20 +30,20 @@ export class OwnRequests {
       const { request } = told as { request: ClientRequest }
       if (request.socket === null) return
       this.#sockets.set(request, request.socket)
-      // Also if there is no answer.
+      // Covers requests that never get a response.
       request.once('close', () => this.#sockets.delete(request))
     })
     subscribe('http.client.response.finish', answered)
     subscribe('undici:client:sendHeaders', (told) => {
       const { request, socket } = told as Fetched
-      // Nothing is told of the answer to a WebSocket.
+      // undici publishes no message for the response to a WebSocket upgrade.
       if (!request.upgrade) this.#sockets.set(request, socket)
     })
     subscribe('undici:request:headers', answered)
     subscribe('undici:request:error', answered)
   }
 
-  /** The connections on which an answer is to come. */
+  /** The connections that are waiting for a response. */
   get awaited(): Awaited[] {
     return [...this.#sockets.values()].flatMap(({ localPort, remoteAddress, remotePort }) =>
       localPort === undefined || remoteAddress === undefined || remotePort === undefined

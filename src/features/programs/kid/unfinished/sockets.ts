@@ -1,4 +1,7 @@
-/** Tracks the outbound sockets of a program, for what TCP_INFO cannot say about them. */
+/**
+ * Tracks a program's outbound sockets where TCP_INFO does not help: Unix sockets and unref'd
+ * sockets.
+ */
 
 import { Socket } from 'node:net'
 import { isUnreferenced, watchRefs } from './refs.js'
@@ -26,14 +29,17 @@ export class OutboundSockets {
     }
   }
 
-  /** Unix sockets that already wait now, before the first client, wait for events. */
+  /**
+   * Unix sockets that are already waiting before the first client are subscriptions, so draining
+   * ignores them.
+   */
   markBackground(): void {
     for (const [socket, outbound] of this.#sockets) {
       if (awaitsAnswer(socket, outbound)) this.#subscriptions.add(socket)
     }
   }
 
-  /** The paths of the Unix sockets on which the program has written last. */
+  /** The paths of the Unix sockets that have received nothing since the program's last write. */
   get awaitedPaths(): string[] {
     return [...this.#sockets]
       .filter(([socket, its]) => awaitsAnswer(socket, its) && !this.#subscriptions.has(socket))
@@ -62,7 +68,7 @@ export class OutboundSockets {
   }
 }
 
-/** A socket that nobody reads, such as one to a log collector, gets no answers. */
+/** A socket without a reader, such as one to a log collector, expects no response. */
 function awaitsAnswer(socket: Socket, { readAtWrite }: Outbound): boolean {
   if (readAtWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
   if (socket.writableLength > 0) return true

@@ -29,9 +29,9 @@ type AnyFunction = (...args: unknown[]) => unknown
 const nativeSetTimeout = timers.setTimeout
 const noop = () => {}
 
-/** Node.js replaces a longer delay by 1 ms. */
+/** Node.js replaces a longer delay with 1 ms. */
 const maxDelayMs = 2 ** 31 - 1
-/** Empty lists are dropped when there are this many more lists than twice those in use. */
+/** Empty lists are pruned when the set reaches twice its last pruned size plus this. */
 const pruneSlack = 256
 
 export class Timers {
@@ -59,8 +59,8 @@ export class Timers {
   }
 
   /**
-   * The timers that are pending now belong to no request. Cron libraries and polling loops set
-   * them again and again, so as many timers with the same signature are ignored from now on.
+   * The timers that are pending now belong to no request. Cron libraries and polling loops keep
+   * renewing theirs, so the same number of timers with the same signature is ignored from now on.
    */
   markBackground(): void {
     const background = new Map<string, number>()
@@ -71,7 +71,7 @@ export class Timers {
     this.#background = background
   }
 
-  /** Counts the timers that are work and are due within `withinMs`, up to `max`. */
+  /** Counts the non-background timers that are due within `withinMs`, up to `max`. */
   count(withinMs: number, max: number): number {
     const background = new Map(this.#background)
     let count = 0
@@ -84,7 +84,7 @@ export class Timers {
     return count
   }
 
-  /** The ref'd one-shot timers that are due by a time of the event loop. */
+  /** The ref'd one-shot timers that are due by `dueBy`, on the event loop's clock. */
   *#pending(dueBy: number): Generator<Timer> {
     for (const list of this.#lists) {
       // From the oldest timer to the newest, which is the order in which they are due.
@@ -98,7 +98,7 @@ export class Timers {
 
   #remember(timer: Link | undefined): void {
     const list = timer?._idlePrev
-    // A preloaded module may have replaced setTimeout by something else.
+    // A preloaded module may have replaced setTimeout with something else.
     if (!list) return
     this.#lists.add(list)
     if (this.#lists.size < this.#pruneAt) return
@@ -107,7 +107,7 @@ export class Timers {
   }
 }
 
-/** Replaces a method by one that also calls `after`. Its name and `promisify.custom` stay. */
+/** Wraps a method so that it also calls `after`. Keeps its name and `promisify.custom`. */
 function wrap(owner: object, name: string, after: (result: unknown, args: unknown[]) => void) {
   const original = Reflect.get(owner, name) as AnyFunction
   function wrapper(this: unknown, ...args: unknown[]): unknown {
@@ -124,8 +124,8 @@ function clampDelay(delayMs: number): number {
 }
 
 /**
- * What the timers of one loop have in common: the source of their callback. A bound function has
- * only a name, and the `resolve` of a promise not even that, so its delay has to do.
+ * Identifies the timers of one loop by the source of their callback. A bound function has only a
+ * name, and a promise's `resolve` has neither, so the delay is used instead.
  */
 function signatureOf({ _onTimeout: callback, _idleTimeout: delayMs }: Timer): string {
   const source = Function.prototype.toString.call(callback)

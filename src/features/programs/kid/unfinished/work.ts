@@ -1,4 +1,7 @@
-/** Waits for what a program does after its responses, such as mail and webhooks, when its kid drains. */
+/**
+ * While a kid drains, waits for work that the program does after its responses, such as mail and
+ * webhooks.
+ */
 
 import { subscribe } from 'node:diagnostics_channel'
 import { url } from 'node:inspector'
@@ -12,19 +15,24 @@ import { OutboundSockets } from './sockets.js'
 import { Timers } from './timers.js'
 
 const pollIntervalMs = 50
-/** How long timers may delay a kid whose exit others wait for. `docker stop` allows 10 s in all. */
+/**
+ * How long timers may delay a kid whose exit is being waited for. `docker stop` allows 10 s in
+ * total.
+ */
 const hurriedTimersMs = 2_000
 /** Counting stops here, so that a million cache timers do not stall the event loop. */
 const maxCountedTimers = 1_000
-/** The process computes if its threads are busy for this share of the time. */
+/** The process counts as computing if its threads are busy for this share of the time. */
 const minBusyShare = 0.2
-/** On a busy machine any activity looks like a computation, so only a long one is logged as cut. */
+/**
+ * On a loaded machine any activity looks like computation, so only a long one is logged as cut off.
+ */
 const minLoggedBusyPolls = 10
 
-/** Requests to the system for files, names and connections. */
+/** Matches libuv requests for file I/O, DNS lookups and connects. */
 const isRequest = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
 
-/** What a program still works on, in words, and how many pieces that are. */
+/** One kind of pending work: its description and how many items there are. */
 interface Work {
   readonly what: string
   readonly count: number
@@ -32,7 +40,7 @@ interface Work {
 
 export class UnfinishedWork {
   readonly #kid: OwnKid
-  /** The ports at which clients reach the program. It may listen at more later. */
+  /** The ports on which the program listens. More may be added later. */
   readonly #ports: ReadonlySet<number>
   readonly #timers = new Timers()
   readonly #sockets = new OutboundSockets()
@@ -41,7 +49,7 @@ export class UnfinishedWork {
   /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
   #subscriptions: ReadonlySet<string> = new Set()
   #drainingSince = 0
-  /** The last response, or the start of draining if that is later. */
+  /** The time of the last response, or of the start of draining if that is later. */
   #lastResponseAt = 0
   #sampler: NodeJS.Timeout | undefined
 
@@ -52,7 +60,7 @@ export class UnfinishedWork {
     kid.parts.signal.addEventListener('abort', () => this.#onDrain())
   }
 
-  /** The kid is up. What is pending now runs in the background for ever, and is not waited for. */
+  /** Whatever is pending when the kid comes up is background work, which draining ignores. */
   onUp(): void {
     this.#subscriptions = new Set(awaitedAnswers().map(nameOf))
     this.#sockets.markBackground()
@@ -60,13 +68,16 @@ export class UnfinishedWork {
     this.#children.markBackground()
   }
 
-  /** By now more of the background loops have begun, and more timers of the startup have fired. */
+  /**
+   * Takes the snapshot again: by now more background loops have started and more startup timers
+   * have fired.
+   */
   onFirstClient(): void {
     this.#timers.markBackground()
     this.#children.markBackground()
   }
 
-  /** Settles when no work is left that can end in time. Logs the work that is cut. */
+  /** Settles when no work is left that could finish in time. Logs the work that is cut off. */
   async finish(): Promise<void> {
     clearInterval(this.#sampler)
     const rest = [
@@ -88,16 +99,16 @@ export class UnfinishedWork {
     noteResponse()
     this.#drainingSince = this.#lastResponseAt
     subscribe('http.server.response.finish', noteResponse)
-    // Other protocols do not report their responses, but hold a slot until then.
+    // Other protocols publish no responses, but hold a slot until they are done.
     const sample = () => this.#kid.loop.book.working > 0 && noteResponse()
     this.#sampler = setInterval(sample, pollIntervalMs).unref()
   }
 
-  /** Returns the I/O and the computation that are still going on at the deadline. */
+  /** Returns the I/O and computation that are still in progress at the deadline. */
   async #waitForWork(): Promise<Work[]> {
     let busyPolls = 0
     for (;;) {
-      // Only the pause is measured, because polling takes CPU time itself.
+      // Measure only the pause, because polling uses CPU time itself.
       const busyBefore = busyTime()
       const since = performance.now()
       await new Promise((resolve) => setTimeout(resolve, pollIntervalMs).unref())
@@ -121,23 +132,26 @@ export class UnfinishedWork {
     return leftMs > 0 && this.#timers.count(leftMs, 1) > 0
   }
 
-  /** A child that has run for longer than the kid may wait is taken for a long-lived helper. */
+  /**
+   * A child that has already run for longer than the kid may wait counts as a long-lived helper.
+   */
   #awaitsChild(): boolean {
     const maxAgeMs = this.#kid.workDeadline - this.#drainingSince
     return this.#children.startedSince(this.#drainingSince - maxAgeMs).length > 0
   }
 
-  /** `since`: the event loop has read all that had come by then. */
+  /** The event loop has read all data that arrived before `since`. */
   #pendingIo(since: number): Work[] {
     const requests = process.getActiveResourcesInfo().filter((kind) => isRequest.test(kind)).length
-    // The parent inspects a kid that hangs.
+    // Ignore the inspector connection, which the parent opens to a blocked kid.
     const debuggerPort = Number(new URL(url() ?? 'ws://none').port)
     const unreferenced = new Set(
       this.#sockets.unreferenced.map(({ localPort = 0, remoteAddress = '', remotePort = 0 }) =>
         nameOf({ localPort, remoteHost: remoteAddress, remotePort }),
       ),
     )
-    // A library may unref the connection of a request, as fetch() does.
+    // Pending HTTP requests count even on unref'd sockets, because libraries such as fetch() unref
+    // them.
     const awaited = [
       ...awaitedAnswers(since).filter((each) => !unreferenced.has(nameOf(each))),
       ...this.#requests.awaited,
