@@ -1,4 +1,7 @@
-/** Adds up the metrics that kids tell of their handlers, and writes them for Prometheus. One for each server. */
+/**
+ * Aggregates the application metrics that kids report, and formats them for Prometheus. One per
+ * server.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { isDeepStrictEqual } from 'node:util'
@@ -14,17 +17,20 @@ import {
 } from './lines.js'
 import { writeMetric } from './text.js'
 
-/** How many numbers all metrics may have together. The page has a line for each. */
+/** The most values that all metrics together may have. Each is one line of /metrics. */
 const mostNumbers = 20_000
 
-/** The numbers of a metric by their labels. */
+/** A metric's values by label string. */
 type Series = ReadonlyMap<string, readonly number[]>
 
 interface Metric {
   readonly head: MetricHead
-  /** The youngest kid that has told of the metric. */
+  /** The newest kid that has reported this metric. */
   kid: number
-  /** What was counted in all kids, those that have gone included. Those of a metric that is made of living kids stay 0. */
+  /**
+   * The totals over all kids, including exited ones. They stay 0 for metrics that cover only live
+   * kids.
+   */
   readonly totals: Map<string, number[]>
 }
 
@@ -37,26 +43,26 @@ const joined: Readonly<Record<Aggregator, (values: readonly number[]) => number>
 }
 
 /*
- * A kid tells how far it has counted since its start. What it has counted since it was last heard is added to the totals. So
- * they never fall, whichever kids come, go, or do not answer.
+ * Each kid reports its cumulative counts, and the increase since its last report is added to the
+ * totals. So the totals never decrease, whichever kids start, exit or fail to respond.
  */
 export class AddedMetrics {
-  /** Metrics and series that were not taken, because they are malformed or too many. */
+  /** The number of metrics and series that were rejected as malformed or over the limit. */
   refused = 0
   readonly #metrics = new Map<string, Metric>()
-  /** What each kid that lives has told last, by the names of the metrics. */
+  /** The last report of each live kid, by metric name. */
   readonly #told = new Map<number, Map<string, Series>>()
   #numbers = 0
-  /** Whether something was refused for want of room. */
+  /** Whether anything was rejected because of `maxValues`. */
   #isFull = false
   #nextRemoval = 0
 
-  /** The kids that have told their metrics, and live. */
+  /** The live kids that have reported metrics. */
   get kids(): number[] {
     return [...this.#told.keys()]
   }
 
-  /** Takes what a kid tells. @throws TypeError if it is no list */
+  /** Merges a kid's report. @throws TypeError if it is not an array */
   take(kid: number, told: unknown): void {
     if (!Array.isArray(told)) throw new TypeError('metrics must be sent as an array')
     if (this.#isFull) this.#removeOld()
@@ -73,12 +79,12 @@ export class AddedMetrics {
     this.#told.set(kid, now)
   }
 
-  /** The kid has gone. What it has counted stays. */
+  /** Forgets an exited kid. Its counts stay in the totals. */
   forget(kid: number): void {
     this.#told.delete(kid)
   }
 
-  /** All metrics in the text form of Prometheus. */
+  /** All metrics in the Prometheus text format. */
   text(): string {
     let text = ''
     for (const { head, totals } of this.#metrics.values()) {
@@ -88,7 +94,10 @@ export class AddedMetrics {
     return text
   }
 
-  /** The metric that a kid speaks of. If a younger kid describes it in another way, it begins anew; an older one is refused. */
+  /**
+   * Finds or creates a reported metric. If its definition differs, a newer kid resets the metric
+   * and an older kid is rejected.
+   */
   #metricOf(kid: number, told: ToldMetric): Metric | undefined {
     const { name, help, type, aggregator = 'sum', bounds = [] } = told
     const known = this.#metrics.get(name)
@@ -101,14 +110,14 @@ export class AddedMetrics {
       this.#remove(known)
     }
     if (!this.#takeRoom(1 + bounds.length)) return undefined
-    // Only what is named here: a kid may have said more.
+    // Copy only the known fields, because a kid may have sent more.
     const head = { name, help, type, aggregator, bounds }
     const metric: Metric = { head, kid, totals: new Map() }
     this.#metrics.set(name, metric)
     return metric
   }
 
-  /** Adds what was counted since `before`. Returns the series that were taken. */
+  /** Adds the increase since `previous`. Returns the series that were accepted. */
   #add(metric: Metric, told: ToldMetric['series'], before: Series | undefined): Series {
     const { head, totals } = metric
     const taken = new Map<string, readonly number[]>()
@@ -125,7 +134,10 @@ export class AddedMetrics {
     return taken
   }
 
-  /** The total of new labels; undefined if they are malformed, or too many. */
+  /**
+   * Creates the total for a new label string; undefined if the labels are malformed or there is no
+   * room.
+   */
   #begin({ head, totals }: Metric, labels: string): number[] | undefined {
     const size = numbersOf(head)
     if (!areLabels(labels) || !this.#takeRoom(size)) return undefined
@@ -134,7 +146,7 @@ export class AddedMetrics {
     return total
   }
 
-  /** Returns false if there is no room for so many numbers. */
+  /** Reserves room for `numbers` values. Returns false if that exceeds the limit. */
   #takeRoom(numbers: number): boolean {
     const isTooMuch = this.#numbers + numbers > mostNumbers
     if (isTooMuch) this.#isFull = true
@@ -142,7 +154,10 @@ export class AddedMetrics {
     return !isTooMuch
   }
 
-  /** Removes what no kid has any more. Takes some milliseconds, so it is done once a second at most. */
+  /**
+   * Removes metrics and series that no live kid reports. This takes milliseconds, so it runs at
+   * most once per second.
+   */
   #removeOld(): void {
     const now = performance.now()
     if (now < this.#nextRemoval) return
@@ -168,7 +183,7 @@ export class AddedMetrics {
     for (const told of this.#told.values()) told.delete(head.name)
   }
 
-  /** What the kids that live make of a metric. */
+  /** Aggregates a metric over the live kids. */
   #joined({ name, aggregator = 'sum' }: MetricHead): Series {
     const told = new Map<string, (readonly number[])[]>()
     for (const series of this.#told.values()) {
@@ -186,7 +201,7 @@ export class AddedMetrics {
   }
 }
 
-/** Adds what a kid has counted since it was last heard. If its count has fallen, it has begun again. */
+/** Adds a kid's increase since its last report. A count that has decreased was reset. */
 function grow(total: number[], now: readonly number[], before: readonly number[] = []): void {
   const last = (now[0] as number) >= (before[0] ?? 0) ? before : []
   now.forEach((number, at) => {

@@ -1,4 +1,4 @@
-/** Metrics that handlers keep. The parent adds them up. */
+/** Application metrics from handlers, which the parent aggregates over all kids. */
 
 import pTimeout from 'p-timeout'
 import { attachToServers } from '../../parent/server/preforker.js'
@@ -7,13 +7,13 @@ import { AddedMetrics } from './added-metrics.js'
 import { metricsType } from './lines.js'
 import { writeMetric } from './text.js'
 
-/** How long, in milliseconds, to wait until kids have told their metrics. */
+/** How long to wait for kids to report their metrics. */
 const patience = 100
 
 export class MetricsOfKids {
   readonly #messages: ServerMessages
   readonly #added = new AddedMetrics()
-  /** The kids that are to tell their metrics anew, and what to call then. */
+  /** The kids from which a fresh report is pending, each with its resolve function. */
   readonly #awaited = new Map<number, () => void>()
   #last: Promise<string> | undefined
   #lastAt = 0
@@ -34,8 +34,9 @@ export class MetricsOfKids {
   }
 
   /**
-   * The metrics of all kids together, in the text form of Prometheus; empty if no kid has told of any yet. Asks all kids that
-   * have some, and settles after 100 ms at most. Whoever asks within that time gets the same.
+   * The metrics of all kids in the Prometheus text format; empty if no kid has reported any.
+   * Requests fresh values from the kids and resolves within 100 ms. Calls within that time share
+   * one result.
    */
   text(): Promise<string> {
     const now = performance.now()
@@ -56,7 +57,7 @@ export class MetricsOfKids {
     if (text === '') return ''
     const own = (type: 'gauge' | 'counter', name: string, help: string, number: number) =>
       writeMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
-    // biome-ignore format: one a line
+    // biome-ignore format: one per line
     return [
       own('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#awaited.size),
       own('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#added.refused),
@@ -72,6 +73,6 @@ export class MetricsOfKids {
 
 attachToServers((server) => {
   const messages = server.part(ServerMessages)
-  // The server has nothing to tell it. Others find it as a part of that.
+  // It implements no hooks. It is attached only so that others can find it with `server.part`.
   return messages && (new MetricsOfKids(messages) as object)
 })

@@ -1,3 +1,3 @@
-/** The public API of `preforkd/metrics`: re-exports, nothing else. */
+/** The public API of `preforkd/metrics`. Only re-exports. */
 
 export { type MetricsRegistry, shareMetrics } from './share-metrics.js'

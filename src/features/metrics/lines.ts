@@ -1,56 +1,65 @@
-/** What a kid tells of its handler's own metrics, in questions of `preforkd/ipc`; docs/steering.md describes it for others. */
+/**
+ * The format in which a kid reports its handler's metrics over `preforkd/ipc`. docs/steering.md
+ * specifies it for other implementations.
+ */
 
-/** The type of these questions, and of the message by which the parent wants a new one. A kid also tells when it starts and ends. */
+/**
+ * The type of the report, and of the parent's message that requests one. A kid also reports when it
+ * starts and exits.
+ */
 export const metricsType = 'preforkd.metrics'
 
-/** How the gauges of several kids become one. */
+/** The ways to combine the gauges of several kids. */
 export const aggregators = ['sum', 'first', 'min', 'max', 'average'] as const
 export type Aggregator = (typeof aggregators)[number]
 
 const types = ['counter', 'gauge', 'histogram', 'summary'] as const
 
-/** What a metric is, without its numbers. */
+/** A metric's definition, without its values. */
 export interface MetricHead {
   readonly name: string
   readonly help: string
   readonly type: (typeof types)[number]
-  /** By default `sum`, which for all but gauges includes the kids that have gone. */
+  /** Defaults to `sum`, which includes exited kids except for gauges. */
   readonly aggregator?: Aggregator
-  /** The upper bounds of a histogram's buckets, without the infinite one. */
+  /** The upper bounds of a histogram's buckets, without +Inf. */
   readonly bounds?: readonly number[]
 }
 
-/** One metric of a kid. */
+/** One metric as a kid reports it. */
 export interface ToldMetric extends MetricHead {
   /**
-   * Numbers by their labels, which are written as in `method="GET",path="/"`, in the order of their names. A counter and a
-   * gauge have one number. A summary has its count and its sum, and a histogram also what is in its buckets; each of them
-   * contains those before it.
+   * The values by label string, such as `method="GET",path="/"`, with labels sorted by name. A
+   * counter or gauge has one value. A summary has its count and sum, and a histogram also its
+   * cumulative bucket counts.
    */
   readonly series: Readonly<Record<string, readonly ToldNumber[]>>
 }
 
-/** A number, or the word that Prometheus has for one that JSON does not know. */
+/** A number, or Prometheus's spelling of a value that JSON cannot represent. */
 export type ToldNumber = number | keyof typeof unusual
 
 const unusual = { NaN: Number.NaN, '+Inf': Infinity, '-Inf': -Infinity }
 
-/** Writes a number of a gauge. */
+/** Encodes a gauge's value. */
 export function writeNumber(number: number): ToldNumber {
   if (Number.isFinite(number)) return number
   if (Number.isNaN(number)) return 'NaN'
   return number > 0 ? '+Inf' : '-Inf'
 }
 
-/** How many numbers each series of a metric has. */
+/** How many values each series of this metric has. */
 export function numbersOf({ type, bounds = [] }: MetricHead): number {
   return type === 'counter' || type === 'gauge' ? 1 : 2 + bounds.length
 }
 
-/** The longest help, and the longest labels of one series, in characters. */
+/** The longest help text, and the longest label string of a series. */
 const longestText = 2_000
 
-/** Whether something that a kid tells is a metric. Its series are to be checked one by one. The parent's own have its name. */
+/**
+ * Validates a reported metric, except for its series. The prefix `preforkd_` is reserved for the
+ * parent.
+ */
 export function isMetric(told: unknown): told is ToldMetric {
   const { name, help, type, aggregator, bounds, series } = (told ?? {}) as Partial<ToldMetric>
   return (
@@ -71,7 +80,9 @@ function areBounds(bounds: unknown): boolean {
   return bounds.every((bound, at) => Number.isFinite(bound) && (at === 0 || bound > bounds[at - 1]))
 }
 
-/** Reads the numbers of a series. Returns undefined if a kid has told more, fewer, or others than it may have. */
+/**
+ * Parses the values of a series. Returns undefined if there are too many, too few, or invalid ones.
+ */
 export function readNumbers(told: unknown, head: MetricHead): readonly number[] | undefined {
   if (!Array.isArray(told) || told.length !== numbersOf(head)) return undefined
   const [first] = told
@@ -79,24 +90,27 @@ export function readNumbers(told: unknown, head: MetricHead): readonly number[] 
   if (!isCounted && Object.hasOwn(unusual, first)) {
     return [unusual[first as keyof typeof unusual]]
   }
-  // Only the sum of a summary or a histogram may be negative.
+  // Apart from gauges, only the sum of a summary or histogram may be negative.
   const areGood = told.every(
     (number, at) => Number.isFinite(number) && (number >= 0 || !isCounted || at === 1),
   )
   return areGood ? told : undefined
 }
 
-/** Whether a metric is made of the kids that live, and not of all that was ever counted. */
+/** Whether a metric covers only the live kids, rather than everything ever counted. */
 export function isOfLiving({ type, aggregator = 'sum' }: MetricHead): boolean {
   return type === 'gauge' || aggregator !== 'sum'
 }
 
-/** Whether a text is what `writeLabels` may have written. One that is not would make Prometheus refuse the whole page. */
+/**
+ * Whether `text` could be the output of `formatLabels`. One invalid label would make Prometheus
+ * reject the whole page.
+ */
 export function areLabels(text: string): boolean {
   if (text === '') return true
   if (text.length > longestText) return false
   let last = ''
-  // Each match begins where the one before has ended.
+  // The sticky flag makes each match start where the previous one ended.
   const label = /([a-zA-Z_]\w*)="(?:[^"\\\n]|\\[\\"n])*"(,(?=.)|$)/y
   while (label.lastIndex < text.length) {
     const name = label.exec(text)?.[1]

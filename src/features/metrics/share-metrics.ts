@@ -1,4 +1,6 @@
-/** Tells the parent the metrics that a handler or a program keeps with prom-client. Used at its start. */
+/**
+ * Reports the prom-client metrics of a handler or program to the parent. Set up once, at startup.
+ */
 
 import type { Kid } from '../../kid/kernel/handler/handler.js'
 import { atTheEndOf } from '../../kid/kernel/handler/last-words.js'
@@ -6,13 +8,13 @@ import { kidOfProgram } from '../../kid/kernel/handler/shared-names.js'
 import { type Aggregator, metricsType, type ToldMetric, writeNumber } from './lines.js'
 import { writeLabels } from './text.js'
 
-/** A registry of prom-client, or whatever else gives its metrics in the same form. */
+/** A prom-client registry, or any object that returns metrics in the same format. */
 export interface MetricsRegistry {
   /** Returns the metrics, or a promise of them. */
   getMetricsAsJSON(): unknown
 }
 
-/** One of the metrics that a registry gives. */
+/** One metric from `getMetricsAsJSON`. */
 interface Given {
   readonly name: string
   readonly help: string
@@ -24,16 +26,18 @@ interface Given {
 interface GivenValue {
   readonly value: number
   readonly labels?: Readonly<Record<string, string | number>>
-  /** With what is added to it: `_bucket`, `_sum` or `_count`. */
+  /** The metric's name with its suffix: `_bucket`, `_sum` or `_count`. */
   readonly metricName?: string
 }
 
 /**
- * Shows the metrics of a registry on the parent's page `/metrics`, added up with those of all other kids. Call this in `setup`,
- * and await it. Rejects with Error if the server runs without the option `messages`, and with ChannelError if the parent does
- * not take them. A kid has one registry: join several with prom-client's `Registry.merge`.
+ * Publishes a registry's metrics on the parent's `/metrics` page, aggregated with those of all
+ * other kids. Call and await this in `setup`. Rejects with Error if the server runs without the
+ * `messages` option, and with ChannelError if the parent does not accept the metrics. A kid has one
+ * registry: combine several with prom-client's `Registry.merge`.
  *
- * A program that listens gives the registry alone. If preforkd does not run it, nothing happens.
+ * A program that listens by itself passes only the registry. Outside preforkd, that call does
+ * nothing.
  */
 export function shareMetrics(kid: Kid, registry: MetricsRegistry): Promise<void>
 export function shareMetrics(registry: MetricsRegistry): Promise<void>
@@ -49,7 +53,8 @@ export async function shareMetrics(
 async function share(kid: Kid, registry: MetricsRegistry): Promise<void> {
   let last: Promise<unknown> = Promise.resolve()
   let isDue = false
-  // One after the other: if a count reached the parent after a later one, it would look like a new beginning.
+  // Send reports one at a time: a count that arrives after a later one would look like a counter
+  // reset.
   const tell = () => {
     const told = last.then(async () => {
       isDue = false
@@ -60,7 +65,7 @@ async function share(kid: Kid, registry: MetricsRegistry): Promise<void> {
     return told
   }
   kid.on(metricsType, () => {
-    // One that has not begun tells the newest numbers too.
+    // A report that is still queued will contain the newest values anyway.
     if (isDue) return
     isDue = true
     tell().catch((err: unknown) => kid.log.warn({ err }, 'the parent does not know the metrics'))
@@ -69,13 +74,16 @@ async function share(kid: Kid, registry: MetricsRegistry): Promise<void> {
   await tell()
 }
 
-/** Writes the metrics of a registry as the parent wants them. Leaves out those that have no meaning for several kids. */
+/**
+ * Converts a registry's metrics to the report format. Omits those that cannot be aggregated across
+ * kids.
+ */
 export function metricsToTell(given: readonly Given[]): ToldMetric[] {
   const told: ToldMetric[] = []
   for (const metric of given) {
     const { name, help, type, aggregator, values = [] } = metric
     const head = { name, help, ...(aggregator && { aggregator: aggregator as Aggregator }) }
-    // A histogram without values does not say which buckets it has.
+    // A histogram without values does not reveal its buckets.
     if (aggregator === 'omit' || values.length === 0) continue
     if (type === 'histogram') {
       const ends = values.flatMap(({ labels }) => (typeof labels?.le === 'number' ? labels.le : []))
@@ -92,17 +100,17 @@ export function metricsToTell(given: readonly Given[]): ToldMetric[] {
   return told
 }
 
-/** The numbers of a histogram or a summary, of which each has a value of its own. */
+/** Groups the values of a histogram or summary, which prom-client lists one by one, into series. */
 function seriesOf({ name, values = [] }: Given, bounds: readonly number[]): ToldMetric['series'] {
   const series: Record<string, number[]> = {}
   const places = new Map<unknown, number>(bounds.map((bound, at) => [bound, at + 2]))
   for (const { metricName, value, labels = {} } of values) {
     const { le, quantile, ...others } = labels
-    // Quantiles of several kids cannot be made into one.
+    // Quantiles cannot be aggregated across kids.
     if (quantile !== undefined) continue
     const isBucket = metricName === `${name}_bucket`
     const place = isBucket ? places.get(le) : Number(metricName === `${name}_sum`)
-    // The infinite bucket has what the count has.
+    // Skip the +Inf bucket, which equals the count.
     if (place === undefined) continue
     const text = writeLabels(others)
     series[text] ??= new Array<number>(2 + bounds.length).fill(0)

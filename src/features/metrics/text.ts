@@ -1,8 +1,11 @@
-/** Writes metrics in the text form of Prometheus. Pure. */
+/** Formats metrics in the Prometheus text format. Pure. */
 
 import { type MetricHead, writeNumber } from './lines.js'
 
-/** Writes a metric. Each of its series has labels, as `writeLabels` writes them, and the numbers that `ToldMetric` has. */
+/**
+ * Formats one metric. Each series has a label string from `formatLabels` and values laid out as in
+ * `ReportedMetric`.
+ */
 export function writeMetric(
   { name, help, type, bounds = [] }: MetricHead,
   series: Iterable<readonly [labels: string, numbers: readonly number[]]>,
@@ -26,7 +29,7 @@ export function writeMetric(
   return text
 }
 
-/** Writes labels as Prometheus does, in the order of their names. */
+/** Formats labels in Prometheus syntax, sorted by name. */
 export function writeLabels(labels: Readonly<Record<string, string | number>>): string {
   return Object.keys(labels)
     .sort()
@@ -34,7 +37,7 @@ export function writeLabels(labels: Readonly<Record<string, string | number>>): 
     .join()
 }
 
-/** Writes a help, or the value of a label without its quotes. */
+/** Escapes backslashes and newlines in a help text or label value. */
 export function escapeText(text: string): string {
   return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
 }
