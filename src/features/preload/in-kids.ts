@@ -1,4 +1,6 @@
-/** Makes the first requests of a kid fast, before it is up. Only with the option preload. */
+/**
+ * Warms up a kid before it reports ready, so that its first requests are fast (option `preload`).
+ */
 
 import { once } from 'node:events'
 import { Socket } from 'node:net'
@@ -12,9 +14,8 @@ import type { OwnKid } from '../../kid/life/own-kid.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { openSocketPair } from '../../system/descriptors.js'
 
-/** How long to answer requests, in milliseconds. Then V8 has compiled what they need most. */
+/** How long to send warm-up requests. By then V8 has compiled the hot code. */
 const warmFor = 300
-/** And how many at most. */
 const most = 5_000
 
 export function attach({ parts }: OwnKid): KidFeature {
@@ -22,8 +23,8 @@ export function attach({ parts }: OwnKid): KidFeature {
 }
 
 /**
- * Answers the requests that the handler module names, and runs its hook `warm`. If that fails or takes too long, the kid
- * serves all the same, and its log says why. Never rejects.
+ * Sends the module's `warmRequests` and runs its `warm` hook. On failure or timeout, logs a warning
+ * and lets the kid start anyway. Never rejects.
  */
 async function warmUp({ serve, hooks }: Serving, parts: HandleParts): Promise<void> {
   const { warm, warmRequests = [] } = hooks ?? {}
@@ -38,7 +39,7 @@ async function warmUp({ serve, hooks }: Serving, parts: HandleParts): Promise<vo
     await warm?.(kid)
   }
   try {
-    // The other half is for loading the handler and for the other hooks.
+    // The other half is left for loading the handler and for the other hooks.
     await pTimeout(Promise.race([run(), crash(over.signal)]), {
       milliseconds: settings.readyTimeout / 2,
       message: 'warming up the handler took longer than half of readyTimeout',
@@ -54,15 +55,19 @@ function speaksHttp({ serves }: KidSettings): boolean {
   return serves.kind === 'handler' && serves.protocol === 'http'
 }
 
-/** Rejects with an error that nobody catches, which would end the kid: what requests need may come only with `setup`. */
+/**
+ * Rejects on an uncaught exception, which would otherwise end the kid. Warm-up requests may fail
+ * because `setup` has not run yet.
+ */
 async function crash(signal: AbortSignal): Promise<never> {
   const [error] = await once(process, 'uncaughtException', { signal })
   throw error
 }
 
 /**
- * The `kid` of these requests. As long as the kid is warmed, it can only log: what the requests do must neither end the kid
- * nor reach others. An app may keep it, so afterwards it can do everything.
+ * The `kid` object for warm-up requests. During warm-up it can only log, so that these requests
+ * cannot stop the kid or affect other processes. Afterwards it works normally, because the app may
+ * keep it.
  */
 function kidOfRequests(parts: HandleParts, over: AbortSignal): Kid {
   const refuseIfWarmed = (what: string) => {
@@ -84,7 +89,9 @@ function kidOfRequests(parts: HandleParts, over: AbortSignal): Kid {
   })
 }
 
-/** Answers them in turn. Each has a connection of its own. Throws if one gets no answer. */
+/**
+ * Sends the requests in rotation, each over its own socket pair. Throws if one gets no response.
+ */
 async function answerRequests(
   serve: Serving['serve'],
   requests: readonly string[],

@@ -1,4 +1,7 @@
-/** Makes the first requests of a kid fast. Here it tells what the option `preload` does not do any more. */
+/**
+ * Warms up kids, so that their first requests are fast. The parent only warns that `preload` no
+ * longer forks kids from one process.
+ */
 
 import { attachToServers } from '../../parent/server/preforker.js'
 
