@@ -1,4 +1,7 @@
-/** An upgrade, on USR2: starts a new parent from the files on disk now. It inherits the listeners. */
+/**
+ * The child process of an upgrade (SIGUSR2): a new parent, started from the current files on disk,
+ * that inherits the listeners.
+ */
 
 import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
@@ -16,22 +19,25 @@ import {
 import { heirIsUp } from './system/handover.js'
 import { writeTestament } from './system/testament.js'
 
-/** The new parent, until it is up. */
+/** The old parent's handle on the new parent, until that is up. */
 export class Heir {
-  /** For what is left to it beside the listeners. */
+  /** Carries the state that is handed over besides the listeners. */
   readonly socket: Socket
   readonly #process: ChildProcess
-  /** Settles when the new parent says that it is up. Rejects with one sentence if it ends before that. */
+  /**
+   * Resolves when the new parent reports that it is up. Rejects with one sentence if it exits
+   * first.
+   */
   readonly #answer: Promise<void>
-  /** Settles when the new parent has ended, or could not be started. */
+  /** Resolves when the new parent has exited or failed to spawn. */
   readonly #gone: Promise<void>
-  /** Set once it was told to end gracefully: then it is killed. */
+  /** Set during a graceful stop. When it fires, the new parent is killed. */
   #latest: NodeJS.Timeout | undefined
 
   /**
-   * Starts the same command again. `env` is the environment that this parent was started with: the new one takes the
-   * settings of the service manager from it. Throws if there are no descriptors for its pipes; any later failure comes from
-   * `up`.
+   * Spawns the same command again. `env` is this parent's original environment, from which the new
+   * one reads the service manager's settings. Throws if the pipes cannot be created; `waitUntilUp`
+   * reports any later failure.
    */
   constructor(left: readonly KeyedListener[], env: NodeJS.ProcessEnv, firstKid: number) {
     const answer = openPipe()
@@ -55,7 +61,7 @@ export class Heir {
       if (sockets !== undefined) close(sockets[1])
     }
     this.socket = new Socket({ fd: sockets[0] })
-    // The new parent has ended, which its exit tells.
+    // The new parent has died. Its exit reports that.
     this.socket.on('error', () => {})
     // The new parent must outlive this one.
     this.#process.unref()
@@ -68,14 +74,14 @@ export class Heir {
     this.#answer.catch(() => {})
   }
 
-  /** The pid of the new parent; -1 if there is none. */
+  /** The new parent's pid; -1 if it failed to spawn. */
   get pid(): number {
     return this.#process.pid ?? -1
   }
 
   /**
-   * Settles once the new parent is up. Rejects if it ends before that, or is not up within `patience` milliseconds. Then it
-   * has ended.
+   * Resolves once the new parent is up. Rejects if it exits first or is not up within `timeoutMs`.
+   * After a rejection the process is gone.
    */
   async up(patience: number): Promise<void> {
     try {
@@ -84,22 +90,22 @@ export class Heir {
         message: `the new parent did not start within ${patience} ms`,
       })
     } catch (error) {
-      // The new parent may hold things such as the lock of the pid file. They are free only when it has ended.
+      // Wait for its exit, because it may hold resources such as the pid file's lock.
       await this.leave()
       throw error
     }
   }
 
   /**
-   * Ends the new parent: gracefully within `patience` milliseconds, so that its kids finish their connections, or at once.
-   * Settles when it has ended.
+   * Stops the new parent: gracefully within `timeoutMs`, so that its kids finish their connections,
+   * or with 0 immediately. Resolves when it has exited.
    */
   end(patience = 0): Promise<void> {
-    // From here on this process waits for it.
+    // Keep this process alive until the new parent has exited.
     this.#process.ref()
     if (patience === 0) signalProcess(this.#process, 'SIGKILL')
     else if (this.#latest === undefined) {
-      // Once: another SIGTERM would make it hurry.
+      // Send SIGTERM only once, because a second one would turn it into a quick stop.
       signalProcess(this.#process, 'SIGTERM')
       this.#latest = setTimeout(() => void this.end(), patience)
       void this.#gone.then(() => clearTimeout(this.#latest))
@@ -107,7 +113,10 @@ export class Heir {
     return this.#gone
   }
 
-  /** Settles when the new parent has ended. Kills it, unless it was told to end gracefully: it may have connections. */
+  /**
+   * Resolves when the new parent has exited. Kills it unless it is stopping gracefully, since it
+   * may then have connections.
+   */
   leave(): Promise<void> {
     return this.#latest === undefined ? this.end() : this.#gone
   }
@@ -118,7 +127,7 @@ function answerOf(heir: ChildProcess, readFd: number): Promise<void> {
   const isClosed = new Promise<void>((resolve) => answer.once('close', () => resolve()))
   return new Promise<void>((resolve, reject) => {
     let why = ''
-    // If it cannot be read, the exit of the new parent says more.
+    // On a read error, the new parent's exit is more informative.
     answer.on('error', () => {})
     answer.on('data', (said) => {
       if (String(said) === heirIsUp) resolve()
@@ -126,10 +135,10 @@ function answerOf(heir: ChildProcess, readFd: number): Promise<void> {
     })
     whenNotStarted(heir, reject)
     heir.once('exit', async (code, signal) => {
-      // Its last word may not have been read yet.
+      // Its last message may still be in the pipe.
       await pTimeout(isClosed, { milliseconds: afterlife, fallback: () => {} })
       const how = signal === null ? `with exit code ${code}` : `by ${signal}`
-      // Releases from before the first one cannot read what is left to them, and never say why they end.
+      // Versions before the first release cannot read the handover, and never report why they exit.
       if (why === '' && signal === null) {
         why =
           ': see standard error for the cause; if that release is too old for an upgrade, restart the server'

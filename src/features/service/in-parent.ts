@@ -1,4 +1,7 @@
-/** Runs a server as a service: signals, upgrades, supervisors. Here it takes over what its forerunner has left. */
+/**
+ * Runs a server as a service: signals, upgrades, supervisors. This file takes the handover from the
+ * old parent.
+ */
 
 import { attachToServers } from '../../parent/server/preforker.js'
 import { Handover } from './system/handover.js'

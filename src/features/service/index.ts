@@ -1,4 +1,4 @@
-/** The public API of `preforkd/service`: re-exports, nothing else. */
+/** The public API of `preforkd/service`. Only re-exports. */
 
 import '../in-parent.js'
 import '../../unbundled.js'

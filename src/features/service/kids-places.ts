@@ -1,11 +1,14 @@
-/** Warns if kids of another user could replace what a privileged parent runs or reads. */
+/**
+ * Warns if kids that run as another user could replace files that a privileged parent runs or
+ * reads.
+ */
 
 import { statSync } from 'node:fs'
 import type { Options } from '../../options/registry.js'
 import { mayWrite, openTo } from '../../parent/server/kids-places.js'
 import { identityOf } from '../../system/processes/identity.js'
 
-/** A warning for the start if the kids could replace programs that the parent runs. */
+/** Returns a startup warning if the kids' user could replace any of `programs`. */
 export function kidsPlacesWarning(
   options: Options,
   programs: readonly string[],

@@ -1,8 +1,11 @@
-/** What each signal asks of the parent, by what the parent is doing; gunicorn's and nginx's habits. */
+/**
+ * Maps each signal to an action, depending on the parent's state. Follows the conventions of
+ * gunicorn and nginx.
+ */
 
 import type { Doing } from '../../parent/server/life.js'
 
-/** The signals that mean something. */
+/** The signals that a service handles. */
 export const signals = [
   'SIGTERM',
   'SIGINT',
@@ -17,34 +20,44 @@ export const signals = [
 export type Signal = (typeof signals)[number]
 
 /**
- * Whoever stops a server may deliver one TERM several times: `npm start`, tini and systemd signal the whole group, and those
- * in it pass the signal on. So a TERM that comes less than this many milliseconds after the first is still the first.
+ * One SIGTERM may be delivered several times: `npm start`, tini and systemd signal the whole
+ * process group, and its members forward the signal. So a SIGTERM within this time of the first
+ * counts as the same one.
  */
 const sameTerm = 1_000
 
 /**
- * When a terminal goes, the system and the shell send HUP to all that was started on it. Some shells do so a moment before. So
- * both happen within this many milliseconds.
+ * When a terminal closes, the kernel and the shell send SIGHUP to everything started on it, and
+ * some shells do so a moment earlier. Both events happen within this time.
  */
 const together = 2_000
 
-/** Whether a HUP is that of a terminal, by the time between it and the terminal's end; undefined if the terminal is there. */
+/**
+ * Whether a SIGHUP came from a terminal hangup. `gapMs` is the time between the signal and the
+ * terminal's closing; undefined if it is still open.
+ */
 export function isHangUp(between: number | undefined): boolean {
   return between !== undefined && between < together
 }
 
-/** What matters about the parent when a signal comes. */
+/** The parent's state when a signal arrives. */
 export interface Situation {
   doing: Doing
   /** A new parent has been started and is not up yet. */
   upgrading: boolean
-  /** Somebody waits for the end of this process: it would end the container, or a supervisor would start the server again. */
+  /**
+   * A supervisor waits for this process: its exit would stop the container or start a second
+   * server.
+   */
   isAwaited: boolean
-  /** Runs on a terminal, which sends WINCH whenever its window changes. */
+  /** The parent runs on a terminal, which sends SIGWINCH whenever its window is resized. */
   onTerminal: boolean
-  /** Milliseconds since the first TERM; undefined if none has come before. */
+  /** Milliseconds since the first SIGTERM; undefined if there was none. */
   sinceTerm: number | undefined
-  /** Milliseconds since the terminal has gone that it was started on; undefined if that is there, or if there was none. */
+  /**
+   * Milliseconds since the parent's terminal closed; undefined if it is still open or there never
+   * was one.
+   */
   sinceTerminal: number | undefined
 }
 
@@ -58,10 +71,10 @@ export type SignalAction =
   | 'more'
   | 'fewer'
   | 'park'
-  | 'later' // once the server is up
+  | 'later' // replayed once the server is up
   | 'nothing'
 
-/** What to do about a signal. */
+/** Decides what to do about a signal. */
 export function actionOn(signal: Signal, situation: Situation): SignalAction {
   const { doing, upgrading, isAwaited, onTerminal, sinceTerm = 0, sinceTerminal } = situation
   const serves = doing === 'running' || doing === 'parked'
@@ -70,13 +83,13 @@ export function actionOn(signal: Signal, situation: Situation): SignalAction {
     case 'SIGTERM':
       if (doing === 'quitting') return 'nothing'
       if (doing !== 'draining') return 'stop'
-      // A stop that began otherwise has been asked for once when the first TERM comes.
+      // If the stop began in another way, the first SIGTERM still counts as the first request.
       return sinceTerm < sameTerm ? 'nothing' : 'quit'
     case 'SIGINT':
     case 'SIGQUIT':
       return doing === 'quitting' ? 'nothing' : 'quit'
     case 'SIGHUP':
-      // Nobody would see the server any more.
+      // The terminal is gone, so nobody would see the server any more.
       if (isHangUp(sinceTerminal) && (starts || serves)) return 'stop'
       if (starts) return 'later'
       return serves ? 'reload' : 'nothing'
@@ -95,5 +108,5 @@ export function actionOn(signal: Signal, situation: Situation): SignalAction {
   }
 }
 
-/** What changes how many kids there are. */
+/** The signals that change the number of kids. */
 const ofPool = { SIGTTIN: 'more', SIGTTOU: 'fewer', SIGWINCH: 'park' } as const

@@ -1,4 +1,4 @@
-/** Options of a server that runs as a service. */
+/** Options for a server that runs as a service. */
 
 import { choice, path } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'

@@ -1,22 +1,30 @@
-/** Reaps orphans: dead processes that were left to this one and are no kids. Only a service does this: see below. */
+/**
+ * Reaps orphans: zombie children of this process that are not kids. Only a service does this; see
+ * below.
+ */
 
 import type { Logger } from 'pino'
 import { deadChildren, reapChild } from './system/children.js'
 
-/** Node.js reaps its own children at once. What is still dead after this time, in milliseconds, nobody waits for. */
+/**
+ * Node.js reaps its own children immediately, so nobody is waiting for a zombie that is older than
+ * this.
+ */
 const patience = 1_000
-/** The shortest time between two log lines, in milliseconds. */
+/** The minimum time between two log lines. */
 const quiet = 60_000
 
 /*
- * Such processes come from kids that start them as siblings (CLONE_PARENT) and, if this process is number 1 of a container,
- * from all programs there that have left processes behind. Each keeps its pid and counts in the limits of its user.
+ * Orphans come from kids that start processes as siblings (CLONE_PARENT) and, if this process is
+ * PID 1 of a container, from any program there that leaves processes behind. Each zombie holds its
+ * pid and counts against its user's limits.
  *
- * The library leaves them alone, because the program that embeds it may wait for children in its own way.
+ * The library does not reap them, because the embedding program may wait for children in its own
+ * way.
  */
-/** Begins. Looks only after a child has died. Returns what ends it. */
+/** Starts reaping, triggered by SIGCHLD. Returns a function that stops it. */
 export function reapOrphans(log: Logger): () => void {
-  /** What was dead at the last look. */
+  /** The zombies found by the previous scan. */
   let before = new Set<number>()
   let reaped = 0
   let saidAt = Number.NEGATIVE_INFINITY
@@ -38,11 +46,12 @@ export function reapOrphans(log: Logger): () => void {
       saidAt = now
     }
     timer = undefined
-    // Not before the next poll. After a pause of this process, Node.js must come first.
+    // Restart the timer after the next poll phase. If this process was paused, Node.js must get to
+    // reap first.
     if (left.length > 0) setImmediate(wait)
   }
   process.on('SIGCHLD', wait)
-  // Some may have died before this process had its program.
+  // Some children may have died before this process called exec.
   wait()
   return () => {
     isClosed = true

@@ -1,4 +1,4 @@
-/** The pid file. It tells scripts the pid of the parent, and keeps a second server from starting. */
+/** The pid file. It gives scripts the parent's pid, and prevents a second server from starting. */
 
 import {
   closeSync,
@@ -24,14 +24,15 @@ import { isLocked, lock } from './system/file-lock.js'
 const nameOf = (path: string) => `pidFile ${path}`
 
 /*
- * The file is written under another name and then renamed, so that a script never reads half a pid. It stays open and
- * locked while its server lives. So the lock is right even if another process has the pid by now. The lock belongs to the
- * file, not to its name, and so stays when `server.pid` becomes `server.pid.old`.
+ * The file is written under a temporary name and then renamed, so that a script never reads half a
+ * pid. It stays open and locked while the server lives, so the check is correct even if the pid has
+ * been reused. The lock belongs to the inode, so it survives the rename of `server.pid` to
+ * `server.pid.old`.
  */
 export class PidFile {
   readonly path: string
   readonly #fd: number
-  /** The file under its present name. */
+  /** The file's identity and current path. */
   #file: SocketFile
 
   private constructor(path: string, fd: number, file: SocketFile) {
@@ -41,14 +42,14 @@ export class PidFile {
   }
 
   /**
-   * Writes the pid of this process there.
+   * Writes this process's pid to `path` and locks the file.
    * @throws UsageError if a running server holds the file, or if it cannot be written safely
    */
   static take(path: string): Promise<PidFile> {
     return withPathLock(path, async () => {
       refuseHeld(path)
       const beside = `${path}.${process.pid}`
-      // A dead process with the same pid may have left one.
+      // A dead process with the same pid may have left this file behind.
       remove(beside)
       let fd: number | undefined
       try {
@@ -56,7 +57,7 @@ export class PidFile {
         fd = openSync(beside, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW, 0o600)
         writeSync(fd, `${process.pid}\n`)
         lock(fd)
-        // Only now may others read it.
+        // Make it readable only after locking, because a reader's lock would prevent ours.
         fchmodSync(fd, 0o644)
         const file = { ...identify(beside), path }
         renameSync(beside, path)
@@ -72,14 +73,14 @@ export class PidFile {
   }
 
   /**
-   * Makes room for a new parent: renames the file to `.old`.
-   * @throws UsageError if an older server still holds that name, or if the file cannot be renamed
+   * Renames the file to `.old`, so that a new parent can create its own.
+   * @throws UsageError if an older server still holds that name, or if the rename fails
    */
   handOver(): void {
     this.#rename(`${this.path}.old`)
   }
 
-  /** The new parent has failed, so takes the old name back. */
+  /** Restores the original name after the new parent has failed. */
   takeBack(): void {
     try {
       this.#rename(this.path)
@@ -108,7 +109,10 @@ export class PidFile {
   }
 }
 
-/** Throws if the file must not be replaced: a running server holds it, or it is no pid file. */
+/**
+ * Throws if the file must not be replaced, because a running server holds it or it is not a pid
+ * file.
+ */
 function refuseHeld(path: string): void {
   if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return
   const fd = openSafely(path, constants.O_RDWR, nameOf(path))
@@ -118,7 +122,7 @@ function refuseHeld(path: string): void {
     if (!/^(\d{1,10}\n?)?$/.test(text)) {
       throw new UsageError(`${nameOf(path)} cannot be used: it does not contain a pid`)
     }
-    // If the file system has no locks, the pid may belong to any process by now.
+    // Only the lock counts, because the pid may have been reused by any process.
     if (isLocked(fd, Number(text))) {
       throw new UsageError(
         `${nameOf(path)} is locked by a running server, whose pid is ${text.trim() || 'not written yet'}`,
@@ -133,7 +137,8 @@ function remove(path: string): void {
   try {
     unlinkSync(path)
   } catch {
-    // The file is already gone, or may not be removed. In that case opening it will fail and say why.
+    // The file is already gone or cannot be removed. In the latter case, opening it fails with the
+    // reason.
   }
 }
 

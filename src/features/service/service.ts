@@ -1,4 +1,7 @@
-/** A server as a service: signals, a configuration that is read again, upgrades, pid file, service manager; for the command and for programs that embed preforkd. */
+/**
+ * Runs a server as a service: signals, configuration reloads, upgrades, a pid file and the service
+ * manager. Used by the CLI and by programs that embed preforkd.
+ */
 
 import { fileURLToPath } from 'node:url'
 import { KidError, reasonOf, UsageError } from '../../errors.js'
@@ -18,35 +21,43 @@ import { endsByUsr2 } from './supervisor.js'
 import { Notify } from './system/notify.js'
 import { Upgrade } from './upgrade.js'
 
-/** One of our files, which stands for all of them. */
+/** One of preforkd's own files, which represents the whole installation. */
 const ourFile = fileURLToPath(import.meta.url)
 
-/** What `createService` takes. */
+/** The argument of `createService`. */
 export interface ServiceSource {
-  /** Returns the options. Called at the start and at each reload. If it throws, the start or that reload fails. */
+  /**
+   * Returns the options. Called at startup and on each reload. If it throws, the start or that
+   * reload fails.
+   */
   readonly configure: () => PreforkerOptions | Promise<PreforkerOptions>
-  /** Returns the files that the options come from. They are watched, and a warning says if kids could change them. */
+  /**
+   * Returns the files that the options come from. They are watched, and a warning is logged if kids
+   * could change them.
+   */
   readonly files?: () => readonly string[]
   /**
-   * Whether to reload when one of `files` changes, or a file that kids have loaded; or the paths of others that count too. The
-   * option `watch` counts before this. For development. Default: false.
+   * Whether to reload when one of `files`, or a file that kids have loaded, changes; or further
+   * paths to watch. The `watch` option takes precedence. For development. Default: false.
    */
   readonly watch?: boolean | string | readonly string[]
-  /** Says where an option comes from, such as `flag`: shown by `preforkd ctl options`. */
+  /** Returns an option's source, such as `flag`, for `preforkd ctl options`. */
   readonly originOf?: (name: string) => string
-  /** The environment for the new parent of an upgrade. Default: the environment of this process at this moment. */
+  /**
+   * The environment for the new parent of an upgrade. Default: a copy of the current `process.env`.
+   */
   readonly env?: NodeJS.ProcessEnv
 }
 
-/** Reads the options, at the start and at each reload. */
+/** Reads the options, at startup and on each reload. */
 type Read = () => Promise<Options>
-/** What else a service knows of its options. */
+/** The parts of ServiceSource that describe where the options come from. */
 type Surroundings = Omit<ServiceSource, 'configure' | 'watch'>
 
 /**
- * Calls `configure` and creates a service. It opens and spawns nothing until `run`. A process can have one service, because
- * the service handles the signals of the process and sets its title. Rejects with UsageError if an option is wrong, and with
- * whatever `configure` throws.
+ * Calls `configure` and creates a service. Nothing is opened or spawned until `run`. A process can
+ * have only one service, because the service handles the process's signals and sets its title.
+ * Rejects with UsageError for an invalid option, and with whatever `configure` throws.
  */
 export function createService(source: ServiceSource): Promise<Service> {
   const { watch } = source
@@ -55,23 +66,26 @@ export function createService(source: ServiceSource): Promise<Service> {
   return serviceOf(read, source)
 }
 
-/** The same for options that `read` returns complete and checked. @internal */
+/** Like `createService`, for options that `read` has already parsed and validated. @internal */
 export async function serviceOf(read: Read, source: Surroundings): Promise<Service> {
   const env = source.env ?? { ...process.env }
   return new Service(new Preforker(await read()), read, source, env)
 }
 
-/** A server that does what the command `preforkd` does: it handles signals, reloads, upgrades and keeps a pid file. */
+/**
+ * A server that behaves like the `preforkd` command: it handles signals, reloads and upgrades, and
+ * keeps a pid file.
+ */
 export class Service {
-  /** The server, with its events, its status and its log. */
+  /** The underlying server, with its events, status and log. */
   readonly server: Preforker
   readonly #read: Read
   readonly #source: Surroundings
-  /** Undefined if there is no service manager to tell. */
+  /** Undefined if there is no service manager to notify. */
   readonly #notify: Notify | undefined
   readonly #upgrade: Upgrade
   #pidFile: PidFile | undefined
-  /** How many callers of `reload` have no answer yet. */
+  /** The number of reloads and rollbacks that have not settled yet. */
   #reloading = 0
 
   /** Use `createService`. */
@@ -83,15 +97,17 @@ export class Service {
     const { NOTIFY_SOCKET, WATCHDOG_USEC } = process.env
     this.#notify = Notify.fromEnvironment(process.env, process.pid, (text) => server.log.warn(text))
     this.#upgrade = new Upgrade(server, this.#notify, { NOTIFY_SOCKET, WATCHDOG_USEC, ...env })
-    // systemd would give up on a reload that takes minutes.
+    // Report ready during a long canary, because systemd would time out a reload that takes
+    // minutes.
     server.on('canary', ({ durationMs }) => {
       if (durationMs > 0) this.#sayReady()
     })
   }
 
   /**
-   * Starts the server and settles when it has stopped. The event `ready` of `server` tells when it is up. Call it once.
-   * Rejects as `Preforker.start` does, and with UsageError if another server has the pid file. Then nothing is left running.
+   * Starts the server and resolves when it has stopped. `server` emits `ready` when it is up. Call
+   * this only once. Rejects like `Preforker.start`, and with UsageError if another server holds the
+   * pid file. After a rejection nothing is left running.
    */
   async run(): Promise<void> {
     const { server } = this
@@ -99,7 +115,7 @@ export class Service {
     process.title = `${titleOf(name)}: parent`
     if (user !== undefined) forbidDump()
     if (scheduling === 'batch') yieldWhenWoken()
-    // Install the handlers before the pid file is written. Otherwise the first signal could end the process.
+    // Install the handlers before writing the pid file, or an early signal could kill the process.
     const leaveSignals = handleSignals(server, this, {
       isAwaited: () => this.#upgrade.refusal !== undefined,
       endsByUsr2: server.options.upgrade !== 'on' && endsByUsr2(),
@@ -122,17 +138,18 @@ export class Service {
     }
   }
 
-  /** As `Preforker.stop`. If an upgrade is under way, its new parent stops too. */
+  /** Like `Preforker.stop`. If an upgrade is in progress, its new parent stops too. */
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
     this.#notify?.stopping()
-    // A stop also means the new parent of an upgrade.
+    // Also stop the new parent of an upgrade in progress.
     void this.#upgrade.end(graceful)
     return this.server.stop({ graceful })
   }
 
   /**
-   * Calls `configure` again and replaces all kids, as `Preforker.reload` does. Rejects if the options are wrong or the new
-   * kids do not come up or fail on real traffic. Then the old kids go on, and the log says why.
+   * Calls `configure` again and replaces all kids, like `Preforker.reload`. Rejects if the options
+   * are invalid, or if the new kids do not come up or fail on real traffic. Then the old kids keep
+   * serving, and the reason is logged.
    */
   reload(mode: ReloadMode = {}): Promise<void> {
     const { changes } = this.server.reloads
@@ -142,12 +159,12 @@ export class Service {
     })
   }
 
-  /** As `Preforker.promote`. */
+  /** See `Preforker.promote`. */
   promote(): Promise<void> {
     return this.server.promote()
   }
 
-  /** As `Preforker.rollback`. It does not call `configure`. */
+  /** Like `Preforker.rollback`. It does not call `configure`. */
   rollback(): Promise<RollbackResult> {
     const { server } = this
     return this.#whileReloading(async () => {
@@ -158,7 +175,7 @@ export class Service {
     })
   }
 
-  /** Tells the service manager that the server reloads, until `change` has settled. */
+  /** Reports RELOADING to the service manager until `change` has settled. */
   #whileReloading<T>(change: () => Promise<T>): Promise<T> {
     this.#notify?.reloading()
     this.#reloading++
@@ -171,9 +188,10 @@ export class Service {
   }
 
   /**
-   * Starts the program again, as it is on disk now, with the same arguments. The new process inherits the listeners. When it
-   * is up, this server finishes its connections and stops. Rejects if the new process does not come up. Then this server goes
-   * on, and the log says why. If a reload is under way, the upgrade waits for its end.
+   * Starts the program again from its current files, with the same arguments. The new process
+   * inherits the listeners. Once it is up, this server finishes its connections and stops. Rejects
+   * if the new process does not come up; then this server keeps running, and the reason is logged.
+   * An upgrade waits for a reload in progress.
    */
   upgrade(): Promise<void> {
     const { changes } = this.server.reloads
@@ -181,17 +199,17 @@ export class Service {
     return changes.ask('upgrade', () => this.#upgrade.run(this.files(), this.#pidFile))
   }
 
-  /** As `Preforker.resize`. */
+  /** See `Preforker.resize`. */
   resize(by: 1 | -1): void {
     this.server.resize(by)
   }
 
-  /** As `Preforker.park`. */
+  /** See `Preforker.park`. */
   park(): void {
     this.server.park()
   }
 
-  /** Where an option comes from, if the source tells. @internal */
+  /** An option's source; empty if unknown. @internal */
   originOf(name: string): string {
     return this.#source.originOf?.(name) ?? ''
   }
@@ -205,7 +223,7 @@ export class Service {
     try {
       return await PidFile.take(path)
     } catch (error) {
-      // As for other failures at the start.
+      // Write it to the log file too, like other startup failures.
       if (this.server.announcer.log.isElsewhere) {
         this.server.log.error(reasonOf(error))
         await this.server.stop()
@@ -219,13 +237,13 @@ export class Service {
     const before = server.options
     try {
       const options = await this.#read()
-      // Reading the options takes a moment. The server may have been parked or told to stop meanwhile.
+      // The server may have been parked or stopped while the options were being read.
       if (signal.aborted) return
       if (server.isEnding) throw new UsageError('the server is stopping')
       await server.reloads.make(options, signal, mode)
       this.#adopt(before, server.options)
     } catch (error) {
-      // If kids did not come up, the server has already logged it. But it does not know errors of the configuration.
+      // The server has already logged failures of kids, but it does not see configuration errors.
       const isSaid =
         error instanceof KidError || error instanceof CanaryAbortedError || server.isEnding
       if (!isSaid) server.reloads.refuse(reasonOf(error))
@@ -233,7 +251,7 @@ export class Service {
     }
   }
 
-  /** Applies the new options that concern this process. */
+  /** Applies the new options that affect this process. */
   #adopt(before: Options, after: Options): void {
     const { log } = this.server
     const changed = unchangeable('restart', before, after).map(({ name }) => name)
@@ -243,14 +261,17 @@ export class Service {
     if (after.log === undefined) log.level = after.logLevel
   }
 
-  /** Tells the service manager that the server is ready. */
+  /** Sends READY=1 to the service manager. */
   #sayReady(): void {
     const { server } = this
     if (server.isEnding || this.#notify?.ready(summaryOf(server)) !== false) return
     server.log.warn(`the service manager was not told: ${this.#notify.lastFailure}`)
   }
 
-  /** Warns if kids could replace a file that the server runs or reads, and if the service manager will not hear the server. */
+  /**
+   * Warns if kids could replace a file that the server runs or reads, or if systemd will ignore
+   * this process's notifications.
+   */
   #warn(): void {
     const { log, options } = this.server
     const program = process.argv[1] === undefined ? [] : [process.argv[1]]
@@ -265,7 +286,7 @@ export class Service {
   }
 }
 
-/** The state of a server in one line. */
+/** A one-line status for the service manager. */
 function summaryOf(server: Preforker): string {
   const { kids, counters } = server.status()
   return `${kids.length} kids, ${counters.held} connections held, ${counters.accepted} accepted`

@@ -1,38 +1,45 @@
-/** The signal handlers of a service. Each finds out what its signal means now, and does it. */
+/**
+ * A service's signal handlers. Each looks up the signal's action for the current state and runs it.
+ */
 
 import { isatty } from 'node:tty'
 import type { Preforker, ServerService } from '../../parent/server/preforker.js'
 import { actionOn, type Signal, type SignalAction, signals } from './meaning.js'
 import { isInForeground, Terminal } from './terminal.js'
 
-/** How many signals are kept until the server is up. */
+/** The most signals to buffer until the server is up. */
 const mostKept = 100
 
-/** Signals for later, when the server is up. A process has one service, so it has one list. */
+/**
+ * Signals to replay once the server is up. One list is enough, because a process has one service.
+ */
 const kept: Signal[] = []
 const keep = (signal: Signal) => void (kept.length < mostKept && kept.push(signal))
-/** The others end the process, as they should while there is nothing to end with care. */
+/**
+ * The stop signals keep their default action, which is right while there is nothing to stop
+ * gracefully.
+ */
 const patient = signals.filter((signal) => !['SIGTERM', 'SIGINT', 'SIGQUIT'].includes(signal))
 
 /**
- * From now on, keeps signals for the service that will run. Otherwise HUP would end the process, and USR1 would open its
- * debugger.
+ * Starts buffering signals for the service that is about to run. Otherwise SIGHUP would kill the
+ * process, and SIGUSR1 would open Node's inspector.
  */
 export function keepSignals(): void {
   for (const signal of patient) process.on(signal, keep)
 }
 
-/** Keeps no more signals. Returns those that came. */
+/** Stops buffering and returns the buffered signals. */
 export function takeKept(): Signal[] {
   for (const signal of patient) process.off(signal, keep)
   return kept.splice(0)
 }
 
 /**
- * Installs a handler for every signal with a meaning. USR1 has one from the start: otherwise Node.js would open its
- * debugger when the signal comes. `isAwaited`: somebody waits for the end of this process, so that an upgrade is refused.
- * `endsByUsr2`: USR2 means what TERM means. Call what is returned when the server has stopped: then signals have their default
- * meaning again.
+ * Installs a handler for each signal that a service handles. SIGUSR1 needs one from the start, or
+ * Node.js would open its inspector. `isAwaited` is true if a supervisor waits for this process, so
+ * that an upgrade is refused. With `endsByUsr2`, SIGUSR2 acts like SIGTERM. Returns a function that
+ * restores the default actions, to be called when the server has stopped.
  */
 export function handleSignals(
   server: Preforker,
@@ -40,12 +47,12 @@ export function handleSignals(
   us: { isAwaited(): boolean; readonly endsByUsr2: boolean },
 ): () => void {
   const stop = (graceful: boolean) => void service.stop({ graceful }).catch(() => {})
-  // Failures are logged and change nothing.
+  // Failures are only logged.
   const actions: Record<Exclude<SignalAction, 'nothing' | 'later'>, () => void> = {
     stop: () => stop(true),
     quit: () => stop(false),
     reload: () => {
-      // That is what most configurations of logrotate send.
+      // Most logrotate configurations send SIGHUP.
       server.reopenLog()
       void service.reload()
     },
@@ -60,7 +67,7 @@ export function handleSignals(
   const onTerminal = isatty(0) || isatty(2)
   const terminal = new Terminal(() => on('SIGHUP'))
   const on = (sent: Signal) => {
-    // Control-C loses no requests either. Whoever types it again does not want to wait for them.
+    // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
     const { doing, life } = server
     const isDelayed = life.delay.isOn
     const meansTerm =
@@ -69,7 +76,7 @@ export function handleSignals(
     const upgrading = server.reloads.changes.isAsked('upgrade')
     const isAwaited = signal === 'SIGUSR2' && us.isAwaited()
     const now = performance.now()
-    // Nobody can want a stop to be quicker that has not begun.
+    // During `stopDelay` the stop has not begun, so a second SIGTERM does not speed it up.
     const sinceTerm = firstTerm === undefined || isDelayed ? undefined : now - firstTerm
     if (signal === 'SIGTERM') firstTerm ??= now
     const sinceTerminal = signal === 'SIGHUP' ? terminal.heard() : undefined
@@ -82,12 +89,13 @@ export function handleSignals(
   }
   for (const signal of signals) process.on(signal, on)
   takeKept().forEach(on)
-  // In the next turn, when the service manager has heard that the server is up.
+  // Replay in the next turn, after the service manager was notified that the server is up.
   server.once('ready', () => setImmediate(() => kept.splice(0).forEach(on)))
   return () => {
     kept.length = 0
     terminal.close()
-    // Later, so that a program that ends now ends first. Otherwise a late signal could change its exit code.
+    // Deferred, so that a program that exits now does so first. Otherwise a late signal could
+    // change its exit code.
     setImmediate(() => {
       for (const signal of signals) process.off(signal, on)
     })

@@ -1,11 +1,12 @@
-/** What a server does for the process that has started it beside others. Called in the server. */
+/** A server's side of the link to the multi-server supervisor that started it. */
 
-/** The environment variable by which a server knows that another process supervises it. Its value is the server's name. */
+/** The environment variable that marks a supervised server. Its value is the server's name. */
 export const supervisedName = 'PREFORKD_SUPERVISED'
 
 /**
- * Returns a function that says that the server is up. `orphaned` is called when the other process has ended, or has let
- * go of this one. Does nothing for a server that runs alone. Removes the variable, since it is not for kids.
+ * Returns a function that reports the server as up. Calls `onOrphaned` when the supervisor exits or
+ * disconnects. Does nothing for a standalone server. Deletes the variable, so that kids do not
+ * inherit it.
  */
 export function beSupervised(env: NodeJS.ProcessEnv, orphaned: () => void): () => void {
   const isSupervised = env[supervisedName] !== undefined

@@ -1,4 +1,7 @@
-/** Finds who would notice the end of this process. Asked before an upgrade, which ends it while the server goes on, and at the start. */
+/**
+ * Detects a supervisor that would react to this process's exit. Checked at startup, and before an
+ * upgrade, in which this process exits while the server keeps running.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -6,48 +9,50 @@ import { basename } from 'node:path'
 import { statOf } from '../../system/processes/stat.js'
 import { supervisedName } from './supervised.js'
 
-/** Programs that start a server again when its process ends. */
+/** Programs that restart a server when its process exits. */
 const restarting = [
   ...['PM2', 'circusd', 'forever', 'god', 'monit', 'nodemon', 'perpd', 'runsv', 's6-supervise'],
   ...['supervise', 'supervisord'],
 ]
-/** Programs that end with the process that they have started: the first of a container, and those that run a Procfile. */
+/** Programs that exit together with their child: container init processes and Procfile runners. */
 const ending = [
   ...['catatonit', 'docker-init', 'dumb-init', 'tini'],
   ...['foreman', 'honcho', 'overmind', 'pm2-runtime'],
 ]
-/** These end with what they run, so whoever has started them counts. A shell does so only if it runs a script. */
+/**
+ * Wrappers that exit with their child, so their own parent matters. A shell is one only if it runs
+ * a script.
+ */
 const between = ['npm', 'npx', 'pnpm', 'pnpx', 'yarn']
 const shells = ['ash', 'bash', 'busybox', 'dash', 'ksh', 'sh', 'zsh']
-/** Of what these run, the name of the script says more. */
+/** For these programs, the script's name is the more informative one. */
 const interpreter = /^(node|perl|python[\d.]*|ruby)$/
-/** Nobody has more of them between a supervisor and a server. */
+/** The most wrappers to expect between a supervisor and a server. */
 const mostBetween = 8
 
-/** What is known of a process. */
+/** A process's parent pid and command line. */
 export interface Relative {
   readonly parent: number
-  /** Its command line. */
   readonly words: readonly string[]
 }
 
 export interface Start {
   readonly pid: number
-  /** The process that has started this one, if it is still there. */
+  /** The process that started this one, if it is still the parent. */
   readonly startedBy: number | undefined
   readonly env: NodeJS.ProcessEnv
   readonly lookAt: (pid: number) => Relative | undefined
 }
 
 /**
- * Why this process must not be replaced: somebody would start a second server, or end. undefined if nobody is known to wait
- * for its end.
+ * Explains why this process must not be replaced: a supervisor would start a second server, or
+ * exit. Undefined if no known supervisor waits for it.
  */
 export function whoAwaits({ pid, startedBy, env, lookAt }: Start): string | undefined {
   if (env[supervisedName] !== undefined) {
     return 'the process that manages several servers would assume that this one has exited; reload with HUP'
   }
-  // systemd follows the new parent, but only if it is told.
+  // systemd follows the new parent, but only if it is notified.
   if (env.NOTIFY_SOCKET) return undefined
   if (env.SYSTEMD_EXEC_PID === `${pid}`) {
     return 'systemd would assume that the service has exited; set Type=notify in its unit'
@@ -59,14 +64,15 @@ export function whoAwaits({ pid, startedBy, env, lookAt }: Start): string | unde
 }
 
 /**
- * Whether USR2 asks this process to end: nodemon sends it when a file has changed, and starts the program again. Call it at the
- * start. When the signal comes, a shell between the two gets it too, and may have ended.
+ * Whether SIGUSR2 means stop: nodemon sends it when a file changes, and then restarts the program.
+ * Call this at startup, because a shell in between also gets the signal and may have exited by
+ * then.
  */
 export function endsByUsr2(): boolean {
   return supervisorOf(process.ppid, lookAt) === 'nodemon'
 }
 
-/** The name of the supervisor that has started `pid`, or is `pid`. */
+/** The name of the supervisor that is `pid`, or that started it through wrappers. */
 function supervisorOf(pid: number, lookAt: Start['lookAt']): string | undefined {
   let relative = lookAt(pid)
   for (let i = 0; i < mostBetween && relative !== undefined; i++) {
@@ -79,7 +85,9 @@ function supervisorOf(pid: number, lookAt: Start['lookAt']): string | undefined 
   return undefined
 }
 
-/** The name of the program that a command runs: `bash` for `-bash`, `npm` for `node /usr/lib/npm-cli.js`. */
+/**
+ * The program that a command line runs: `bash` for `-bash`, `npm` for `node /usr/lib/npm-cli.js`.
+ */
 function programOf([first = '', second = '-']: readonly string[]): string {
   const name = nameOf(first)
   return interpreter.test(name) && !second.startsWith('-') ? nameOf(second) : name
@@ -89,12 +97,12 @@ function nameOf(word: string): string {
   return basename(word).replace(/^-|:$|(-cli)?\.[cm]?js$/g, '')
 }
 
-/** Looks at a process; undefined if it has ended, or if the system does not tell. */
+/** Returns undefined if the process has exited or cannot be inspected. */
 export function lookAt(pid: number): Relative | undefined {
   try {
     if (process.platform === 'linux') {
       const stat = statOf(pid)
-      // A process with a title of its own has spaces in place of zero bytes.
+      // A process that has set its title has spaces instead of NUL bytes.
       const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split(/[\0 ]+/)
       return stat && { parent: stat.parent, words: words.filter(Boolean) }
     }

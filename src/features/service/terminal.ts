@@ -1,14 +1,17 @@
-/** Tells signals of the terminal from those that somebody sends. Asked when one comes. */
+/** Distinguishes signals caused by the terminal from signals that someone sent. */
 
 import { closeSync, constants, openSync } from 'node:fs'
 import { isatty } from 'node:tty'
 import { statOf } from '../../system/processes/stat.js'
 import { isHangUp } from './meaning.js'
 
-/** How often, in milliseconds, to look whether the terminal is there. */
+/** How often to check whether the terminal still exists. */
 const lookEvery = 1_000
 
-/** Whether this process has a controlling terminal. The kernel takes it away when the terminal or its session ends. */
+/**
+ * Whether this process has a controlling terminal. The kernel removes it when the terminal or its
+ * session ends.
+ */
 function hasTerminal(): boolean {
   try {
     closeSync(openSync('/dev/tty', constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY))
@@ -19,15 +22,18 @@ function hasTerminal(): boolean {
   }
 }
 
-/** Whether a signal may have been typed: this process is in the foreground of its terminal. False if the system does not tell. */
+/**
+ * Whether this process is in its terminal's foreground group, so that a signal may have been typed.
+ * False if unknown.
+ */
 export function isInForeground(): boolean {
   const stat = statOf('self')
   return stat !== undefined && stat.group === stat.foreground
 }
 
 /**
- * The terminal that this process was started on. There is none if no standard descriptor is a terminal, as with `nohup`, or if
- * the process has a session of its own, as with `setsid`.
+ * Watches the terminal that this process was started on. There is none if no standard descriptor is
+ * a TTY, as with `nohup`, or if the process has its own session, as with `setsid`.
  */
 export class Terminal {
   readonly #hangsUp: () => void
@@ -35,14 +41,20 @@ export class Terminal {
   #goneAt: number | undefined
   #hupAt: number | undefined
 
-  /** Call it at the start. `hangsUp` is called if the terminal goes just after a HUP, which was its own then. */
+  /**
+   * Create this at startup. `onHangup` is called if the terminal closes just after a SIGHUP, which
+   * was then a hangup.
+   */
   constructor(hangsUp: () => void) {
     this.#hangsUp = hangsUp
     if (![0, 1, 2].some((fd) => isatty(fd)) || !hasTerminal()) return
     this.#looking = setInterval(() => this.#look(), lookEvery).unref()
   }
 
-  /** A HUP has come. Returns how many milliseconds ago the terminal has gone; undefined if it is there or if there is none. */
+  /**
+   * Records a SIGHUP. Returns the milliseconds since the terminal closed; undefined if it is still
+   * open or there is none.
+   */
   heard(): number | undefined {
     const now = performance.now()
     this.#look()

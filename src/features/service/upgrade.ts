@@ -1,4 +1,7 @@
-/** Replaces this parent by a new one, on USR2. The new parent is started from the files on disk now and inherits the listeners. */
+/**
+ * Replaces this parent with a new one on SIGUSR2. The new parent starts from the current files on
+ * disk and inherits the listeners.
+ */
 
 import { existsSync } from 'node:fs'
 import { reasonOf, UsageError } from '../../errors.js'
@@ -9,35 +12,41 @@ import type { PidFile } from './pid-file.js'
 import { lookAt, whoAwaits } from './supervisor.js'
 import type { Notify } from './system/notify.js'
 
-/** How long, in milliseconds, a new parent may take beyond readyTimeout, because Node.js must start first. */
+/** Added to `readyTimeout` for a new parent, because Node.js must start first. */
 const startOfHeir = 5_000
 
-/** How long, in milliseconds, a new parent may take to end beyond stopTimeout, because it kills its kids first. */
+/** Added to `stopTimeout` for a new parent, because it kills its kids before it exits. */
 const endOfHeir = 5_000
 
-/** How many kids this parent may still start until the new one is up. Their numbers must differ, also in the log. */
+/**
+ * Kid numbers reserved for this parent until the new one is up, so that numbers stay unique, also
+ * in the log.
+ */
 const kidsMeanwhile = 100
 
-/** Connections that wait need no hand-over: their queue belongs to the socket in the kernel, which both parents have. */
+/**
+ * Waiting connections need no handover: the backlog belongs to the kernel's socket, which both
+ * parents share.
+ */
 export class Upgrade {
   readonly #server: Preforker
   readonly #notify: Notify | undefined
   readonly #env: NodeJS.ProcessEnv
-  /** The process that has started this one; none if that was an upgrade. */
+  /** The pid of the process that started this one; undefined if that was an upgrade. */
   readonly #startedBy = process.env.PREFORKD_BEQUEST === undefined ? process.ppid : undefined
   /** A new parent that is not up yet. */
   #heir: Heir | undefined
-  /** Our kids have left, because those of the new parent cannot run beside them. */
+  /** Whether our kids have drained, because the new parent's kids cannot run alongside them. */
   #hasVacated = false
 
-  /** `env` is the environment that this parent was started with. */
+  /** `env` is this parent's original environment. */
   constructor(server: Preforker, notify: Notify | undefined, env: NodeJS.ProcessEnv) {
     this.#server = server
     this.#notify = notify
     this.#env = env
   }
 
-  /** Why this process must not be replaced by another one; undefined if it may be. */
+  /** Why this process must not be upgraded; undefined if it may be. */
   get refusal(): string | undefined {
     const { pid, ppid } = process
     const { upgrade } = this.#server.options
@@ -46,19 +55,20 @@ export class Upgrade {
     }
     if (upgrade === 'on') return undefined
     if (upgrade === 'off') return 'no upgrade: the option upgrade is off'
-    // An orphan has been adopted by a process that does not know it.
+    // If the ppid has changed, this process was adopted by one that does not supervise it.
     const startedBy = ppid === this.#startedBy ? ppid : undefined
     const why = whoAwaits({ pid, startedBy, env: this.#env, lookAt })
     return why && `no upgrade: ${why}`
   }
 
   /**
-   * Starts a new parent and settles when it is up. Then this one has begun to finish its connections. Rejects if the new one
-   * does not come up. Then this one goes on, and the log says why. The options come from `files`.
+   * Starts a new parent and resolves when it is up and this one has begun to drain. Rejects if the
+   * new parent does not come up; then this one keeps running, and the reason is logged. `files` are
+   * the files that the options come from.
    */
   async run(files: readonly string[], pidFile: PidFile | undefined): Promise<void> {
     const server = this.#server
-    // The upgrade may have waited for a reload.
+    // The server may have stopped while the upgrade waited for a reload.
     if (server.isEnding) throw new UsageError('the server is stopping')
     const { refusal } = this
     if (refusal !== undefined) {
@@ -79,12 +89,13 @@ export class Upgrade {
     }
   }
 
-  /** Starts kids again after a failed upgrade. If they do not come up, the log says why. */
+  /** Starts kids again after a failed upgrade. If they do not come up, the reason is logged. */
   #restartKids(): Promise<void> {
     const server = this.#server
     const { parent, reloads } = server
     const release = parent?.releases.of(parent.state.generations.current)
-    // A reload would follow the symlink to the release that has just failed.
+    // Restore the current release if possible, because a reload would follow the symlink to the one
+    // that just failed.
     if (release === undefined || !isRestorable(release) || reloads.changes.isAsked('reload')) {
       return server.reload()
     }
@@ -93,15 +104,15 @@ export class Upgrade {
 
   async #handOver(files: readonly string[], pidFile: PidFile | undefined): Promise<void> {
     const server = this.#server
-    // The new parent would look for a configuration file anew, and perhaps find none and start without.
+    // The new parent would search for a configuration file again, and might start without one.
     const gone = files.find((file) => !existsSync(file))
     if (gone !== undefined) throw new UsageError(`${gone} was removed after the server started`)
     server.log.info('upgrade: starting a new parent')
     await Promise.all(server.life.prepare('upgrade'))
     pidFile?.handOver()
     const { nextKid = 1 } = server.parent?.state.numbers ?? {}
-    // These two mean this process. Without them, the new parent takes over the watchdog, as it should. The service manager
-    // hears of it before it speaks.
+    // These two variables name this process. Without them the new parent takes over the watchdog,
+    // as it should. The service manager learns the new pid before the first ping.
     const env = { ...this.#env, WATCHDOG_PID: undefined, SYSTEMD_EXEC_PID: undefined }
     const heir = new Heir(server.toHandOver, env, nextKid + kidsMeanwhile)
     this.#heir = heir
@@ -120,7 +131,9 @@ export class Upgrade {
     void server.handOver().catch(() => {})
   }
 
-  /** The new parent is about to start its kids. If `isInPlace`, none of them may run beside ours. */
+  /**
+   * Called when the new parent is about to start its kids. If `isInPlace`, ours must exit first.
+   */
   async #vacate(isInPlace: boolean): Promise<void> {
     const server = this.#server
     if (!isInPlace || server.isEnding) return
@@ -131,12 +144,16 @@ export class Upgrade {
     await server.vacate()
   }
 
-  /** Ends a new parent that is not up yet, gracefully or at once. Settles when it has ended. */
+  /**
+   * Stops a new parent that is not up yet, gracefully or immediately. Resolves when it has exited.
+   */
   async end(graceful: boolean): Promise<void> {
     await this.#heir?.end(graceful ? this.#server.options.stopTimeout + endOfHeir : 0)
   }
 
-  /** The server has stopped. Settles when no new parent is left that is not up. */
+  /**
+   * Called when the server has stopped. Resolves when any new parent that is not up yet has exited.
+   */
   async close(): Promise<void> {
     await this.#heir?.leave()
   }

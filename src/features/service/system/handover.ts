@@ -1,4 +1,7 @@
-/** The handover of an upgrade: passes listeners from one parent to the next, and tells the old parent when the new one is up. */
+/**
+ * The new parent's side of an upgrade: claims the inherited listeners, and notifies the old parent
+ * when it is up.
+ */
 
 import { UsageError } from '../../../errors.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
@@ -8,20 +11,23 @@ import type { Listener } from '../../../system/sockets/listeners.js'
 import { isThere } from '../../../system/sockets/socket-file.js'
 import { readTestament, variable } from './testament.js'
 
-/** The heir writes this when it is up. */
+/** The line that the new parent writes when it is up. */
 export const heirIsUp = 'up\n'
 
-/** What a parent has left to its heir. */
+/** The listeners and state that the old parent has handed over. */
 export class Handover implements Left {
-  /** The number of the first kid. */
+  /** The number for this parent's first kid. */
   readonly firstKid: number
   readonly #answerFd: number
   #socketFd: number | undefined
   #left: readonly KeyedListener[]
-  /** These make the claimed listeners our own, unless the parent before had inherited them too. */
+  /**
+   * Callbacks that take ownership of the claimed listeners, unless the old parent did not own them
+   * either.
+   */
   readonly #keep: (() => void)[] = []
 
-  /** `take` makes one of what this process was left. */
+  /** Use `take`, which creates one from this process's environment. */
   constructor(left: readonly KeyedListener[], answerFd: number, socketFd?: number, firstKid = 1) {
     this.firstKid = firstKid
     this.#left = left
@@ -30,9 +36,10 @@ export class Handover implements Left {
   }
 
   /**
-   * Takes what was left to this process, once. Returns undefined if the process was not started by an upgrade.
-   * @throws UsageError if the variable names other descriptors than those of this process, or if a later release has written
-   *   it, which the old parent is told; no descriptor is touched
+   * Takes the handover from the environment, once. Returns undefined if this process was not
+   * started by an upgrade.
+   * @throws UsageError if the variable does not match this process's descriptors, or if a later
+   * release wrote it, which is also reported to the old parent; no descriptor is changed
    */
   static take(env: NodeJS.ProcessEnv): Handover | undefined {
     const text = env[variable]
@@ -49,10 +56,13 @@ export class Handover implements Left {
   }
 
   /**
-   * Returns the listeners that were opened for an address in the options, and any that listens just there: the options may
-   * have had another text for it, such as a port alone. Each is returned only once, and not if its file has gone, because no
-   * client gets to it any more. With `name`, they are called so from now on.
-   * Until `answer`, the listeners are only lent: if this heir fails, it must not shut them down or unlink them.
+   * Returns the listeners that were opened for the address `key`, and any that listen on exactly
+   * that address, because the old options may have spelled it differently, e.g. as a bare port.
+   * Each listener is returned only once, and not if its socket file is gone, since no client could
+   * reach it. `name` renames them.
+   *
+   * Until `answer`, the listeners are only borrowed: if this parent fails, it must not shut them
+   * down or unlink them.
    */
   claim(key: string, name?: string): Listener[] {
     const isClaimed = ({ key: its, listener: { address, file } }: KeyedListener) =>
@@ -69,30 +79,42 @@ export class Handover implements Left {
     })
   }
 
-  /** Returns all listeners that are left, as `claim` does: the programs of kids say only later which they need. */
+  /**
+   * Claims all remaining listeners, because the kids' programs reveal only later which ones they
+   * need.
+   */
   claimAll(): KeyedListener[] {
     const keys = new Set(this.#left.map(({ key }) => key))
     return [...keys].flatMap((key) => this.claim(key).map((listener) => ({ key, listener })))
   }
 
-  /** Returns the socket to the old parent. Whoever takes it closes it. Undefined if it was taken, or if there is none. */
+  /**
+   * Returns the socket to the old parent, which the caller must close. Undefined if there is none
+   * or it was already taken.
+   */
   takeSocket(): number | undefined {
     const fd = this.#socketFd
     this.#socketFd = undefined
     return fd
   }
 
-  /** Says that this process is up. It then owns the claimed listeners, and closes the others. */
+  /**
+   * Reports that this parent is up, takes ownership of the claimed listeners, and closes the
+   * others.
+   */
   answer(): void {
     for (const keep of this.#keep) keep()
-    // If the old parent has died meanwhile, the write fails, and nothing needs to be done.
+    // If the old parent has died, the write fails harmlessly.
     writeText(this.#answerFd, heirIsUp)
     this.discard()
   }
 
-  /** Closes everything that was not claimed. `why` tells the old parent what has gone wrong, if anything has. */
+  /**
+   * Closes everything that was not claimed. `reason`, if given, is sent to the old parent as the
+   * cause of a failure.
+   */
   discard(why?: string): void {
-    // A pipe takes up to 4 KiB at once. If the old parent is gone, nobody wants to know.
+    // A pipe write of up to 4 KiB is atomic. If the old parent is gone, the error is irrelevant.
     if (why !== undefined) write(this.#answerFd, Buffer.from(why.slice(0, 1_000)))
     close(this.#answerFd)
     const socketFd = this.takeSocket()

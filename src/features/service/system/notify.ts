@@ -1,35 +1,34 @@
-/** Messages to the service manager (sd_notify). Used by the parent if a service manager asks for them. */
+/** Sends notifications to the service manager (sd_notify), if it has set NOTIFY_SOCKET. */
 
 import { refuse } from '../../../options/kinds.js'
 import { binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
 
-/** The longest status text, in characters. People read it. */
+/** The status text is for people, so it is kept short. */
 const longestStatus = 256
-/** How often, in milliseconds, to tell the status. */
 const statusEvery = 10_000
-/** How soon, in milliseconds, to say again that the server is ready, if nobody has accepted it. */
+/** The delay before READY=1 is resent after a failed send. */
 const retryAfter = 1_000
-/** The longest time that a timer accepts, in milliseconds. */
+/** The longest delay that a Node.js timer accepts. */
 const longestTimer = 2_147_483_647
 
-/** Each method sends one message and returns whether it was accepted. It never waits or throws. */
+/** Each method sends one message and returns whether it was accepted. None blocks or throws. */
 export class Notify {
   /**
-   * How often to call `watchdog`, in milliseconds: half of what the service manager allows. undefined if it does not watch
-   * this process.
+   * How often to call `watchdog`: half of the service manager's timeout. Undefined if the watchdog
+   * is not enabled for this process.
    */
   readonly watchdogEvery: number | undefined
-  /** An abstract name begins with a zero byte. */
+  /** An abstract socket name begins with a NUL byte. */
   readonly #path: string
-  /** Negative before the first message. */
+  /** Negative until the first message opens the socket. */
   #fd = -1
   #closed = false
   #watching: NodeJS.Timeout | undefined
   #telling: NodeJS.Timeout | undefined
   #retry: NodeJS.Timeout | undefined
-  /** Why the last message that was not accepted was not, such as ENOENT. */
+  /** The errno name of the last failed send, such as ENOENT. */
   lastFailure = ''
 
   /** Use `fromEnvironment`. `socket` begins with / or @; `watchdogUsec` is a number of microseconds. */
@@ -42,8 +41,9 @@ export class Notify {
   }
 
   /**
-   * Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID, and removes them from `env`, because kids must not speak for the
-   * server. Returns undefined if there is no service manager to tell, and `warn`s if it listens outside this machine.
+   * Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID, and deletes them from `env`, because kids
+   * must not notify on the server's behalf. Returns undefined if there is no service manager, and
+   * calls `warn` if it is outside this machine.
    * @throws UsageError that names the variable and its value
    */
   static fromEnvironment(
@@ -55,9 +55,9 @@ export class Notify {
     delete env.NOTIFY_SOCKET
     delete env.WATCHDOG_USEC
     delete env.WATCHDOG_PID
-    // Empty means the same as not set, as for sd_notify.
+    // Empty means unset, as in sd_notify.
     if (socket === undefined || socket === '') return undefined
-    // In a virtual machine, this is the systemd of the host.
+    // In a virtual machine, a vsock address leads to the host's systemd.
     if (/^vsock(-\w+)?:/.test(socket)) {
       warn(
         `nobody is told that the server is ready: NOTIFY_SOCKET is ${socket}, but preforkd supports only Unix sockets`,
@@ -79,8 +79,9 @@ export class Notify {
   }
 
   /**
-   * The server is ready: at the start, and again after `reloading`. With systemd's Type=notify, a service whose message is lost
-   * is killed. So it is repeated until it is accepted, or until the server does something else.
+   * Reports that the server is ready, at startup and again after `reloading`. With Type=notify,
+   * systemd kills a service whose message is lost. So it is retried until it is accepted or the
+   * server's state changes.
    */
   ready(status?: string): boolean {
     clearTimeout(this.#retry)
@@ -91,48 +92,57 @@ export class Notify {
     return isAccepted
   }
 
-  /** The server begins to reload. `ready` must follow, even if the reload fails. */
+  /** Reports that a reload has begun. `ready` must follow, even if the reload fails. */
   reloading(): boolean {
     clearTimeout(this.#retry)
-    // The service manager accepts only a `ready` that comes after this time of its own clock.
+    // The service manager accepts only a READY=1 that is later than this monotonic time.
     return this.#send('RELOADING=1', `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`)
   }
 
-  /** The server begins to stop. */
+  /** Reports that the server is stopping. */
   stopping(): boolean {
     clearTimeout(this.#retry)
     return this.#send('STOPPING=1')
   }
 
-  /** Sends one line for people. A longer one is cut, and control characters become spaces. */
+  /**
+   * Sends a one-line status for people. Long text is truncated, and control characters become
+   * spaces.
+   */
   status(text: string): boolean {
     return this.#send(...statusLine(text))
   }
 
-  /** Another process is now the server. From now on the service manager listens to that one. */
+  /**
+   * Reports that `pid` is now the main process. The service manager then listens only to that
+   * process.
+   */
   mainPid(pid: number): boolean {
     clearTimeout(this.#retry)
     return this.#send(`MAINPID=${pid}`)
   }
 
-  /** The main event loop is running. */
+  /** Reports that the event loop is alive. */
   watchdog(): boolean {
     return this.#send('WATCHDOG=1')
   }
 
-  /** Tells that from now on, if the service manager watches this process. Then it notices if the loop is stuck. */
+  /**
+   * Starts sending watchdog pings, if enabled, so that the service manager notices a blocked event
+   * loop.
+   */
   keepWatch(): void {
     if (this.watchdogEvery === undefined) return
     this.#watching = setInterval(() => this.watchdog(), this.watchdogEvery).unref()
   }
 
-  /** Does that, and tells the status now and then. */
+  /** Starts the watchdog pings and periodic status updates. */
   keepTelling(status: () => string): void {
     this.#telling = setInterval(() => this.status(status()), statusEvery)
     this.keepWatch()
   }
 
-  /** Sends nothing more. May be called again. */
+  /** Stops all messages. Idempotent. */
   close(): void {
     this.#closed = true
     clearInterval(this.#watching)
@@ -144,7 +154,7 @@ export class Notify {
 
   #send(...lines: string[]): boolean {
     if (this.#closed) return false
-    // If there was no free descriptor, try again at the next message.
+    // If no descriptor is free, the next message tries again.
     if (this.#fd < 0) this.#fd = binding.datagramSocket()
     const bytes = Buffer.from(lines.join('\n'))
     const result = this.#fd < 0 ? this.#fd : binding.sendTo(this.#fd, this.#path, bytes)

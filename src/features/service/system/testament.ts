@@ -1,4 +1,7 @@
-/** What a parent writes down for its heir in an upgrade. Reads what other releases write. */
+/**
+ * Encodes and decodes the handover of an upgrade. It must stay compatible with what other releases
+ * write.
+ */
 
 import { fstatSync } from 'node:fs'
 import { UsageError } from '../../../errors.js'
@@ -7,45 +10,49 @@ import type { KeyedListener } from '../../../parent/loop/attached.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 
-/** The environment variable that lists the listeners for the heir. */
+/** The environment variable that lists the listeners for the new parent. */
 export const variable = 'PREFORKD_BEQUEST'
 
-/** The heir's first inherited descriptor. */
+/** The new parent's first inherited descriptor. */
 const first = 3
 
 /**
- * The version of all that passes between the two parents: this text, the answer, and the lines of the store. When to raise
- * it is in docs/dev/contributing.md.
+ * The version of everything that passes between the two parents: this JSON, the answer, and the
+ * store's lines. docs/dev/contributing.md explains when to raise it.
  */
 const version = 1
 
 interface Testament {
-  /** Missing in what the first release writes, which is otherwise the same. */
+  /** Missing in the first release, whose format is otherwise the same. */
   readonly version?: number
   /**
-   * The inodes of the descriptors, from the first one on. A variable that is forged or out of date has others. In every
-   * version, the last of them is the pipe for the answer, so that any release can say what it does not understand.
+   * The inodes of the descriptors, in order. They expose a forged or stale variable. In every
+   * version the last one is the answer pipe, so that any release can report a handover that it does
+   * not understand.
    */
   readonly inodes?: readonly string[]
   readonly left?: readonly (Listener & Pick<KeyedListener, 'key'>)[]
-  /** The number of the heir's first kid, so that none is given twice. Earlier releases begin at 1. */
+  /**
+   * The number of the new parent's first kid, so that no number is reused. Earlier releases start
+   * at 1.
+   */
   readonly firstKid?: number
 }
 
-/** What an heir finds. */
+/** The decoded handover. */
 interface Inheritance {
   readonly left: readonly KeyedListener[]
   readonly answerFd: number
-  /** For what kids share. Missing before the first release. */
+  /** The socket that carries the shared store. Missing before the first release. */
   readonly socketFd?: number | undefined
-  /** Why this release cannot take it over. Then only the pipe for the answer is known. */
+  /** Why this release cannot take over. If set, only `answerFd` is valid. */
   readonly refusal?: string
   readonly firstKid?: number | undefined
 }
 
 /**
- * Returns what to start an heir with: its descriptors from 3 on, and the variable. The last descriptor is the pipe for the
- * heir's answer. The heir gets one more behind it, a socket for all else that is left to it.
+ * Returns the descriptors (from 3 on) and the environment variable for spawning the new parent. The
+ * last descriptor is the answer pipe. The caller appends one more, a socket for all other state.
  */
 export function writeTestament(
   left: readonly KeyedListener[],
@@ -59,7 +66,7 @@ export function writeTestament(
     left: left.map(({ key, listener }) => ({ key, ...listener })),
     firstKid,
   }
-  // Device and inode of a Unix socket's file are bigints, which JSON does not know.
+  // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
   const text = JSON.stringify(testament, (_, value: unknown) =>
     typeof value === 'bigint' ? { bigint: String(value) } : value,
   )
@@ -67,8 +74,8 @@ export function writeTestament(
 }
 
 /**
- * Reads what the parent before has written. Anybody can set the variable, so it counts only if this process has the very
- * files that it speaks of. @throws UsageError if it has others
+ * Decodes the old parent's handover. Anyone can set the variable, so it is trusted only if this
+ * process has exactly the files that it lists. @throws UsageError otherwise
  */
 export function readTestament(text: string): Inheritance {
   try {
@@ -91,14 +98,14 @@ export function readTestament(text: string): Inheritance {
       }
     }
   } catch {
-    // It is not ours either.
+    // Unparsable text was not written by preforkd either.
   }
   throw new UsageError(`${variable} is set, but not by preforkd: unset it`)
 }
 
 /**
- * Where the parent before listens, as in the option `listen`. Empty if no upgrade has started this process. @throws UsageError
- * as `readTestament` does
+ * The old parent's addresses, in the syntax of the `listen` option. Empty if this process was not
+ * started by an upgrade. @throws UsageError like `decodeHandover`
  */
 export function inheritedAddresses(env: NodeJS.ProcessEnv): readonly string[] {
   const text = env[variable]
@@ -110,7 +117,10 @@ function isOurs(inodes: readonly string[]): boolean {
   return inodes.length > 0 && inodes.every((inode, i) => inode === inodeOf(first + i))
 }
 
-/** Before the first release it was a list without inodes, and no socket followed. So the addresses must be the same. */
+/**
+ * Before the first release, the handover was a list without inodes and had no socket. So compare
+ * the addresses instead.
+ */
 function isOldList(left: NonNullable<Testament['left']>): boolean {
   const areSame = left.every(
     ({ address }, i) => describeDescriptor(first + i) === formatListenAddress(address),
