@@ -1,14 +1,14 @@
-/** Counts durations by fixed classes, for metrics. Adding one allocates nothing. */
+/** A histogram of durations with fixed buckets, for metrics. Adding a value allocates nothing. */
 
 import { classes } from '../../protocol/duration-classes.js'
 
 export class Histogram {
-  /** How many durations fell into each class; the last has those beyond all ends. */
+  /** The count per bucket. The last one is the overflow bucket. */
   readonly counts = new Float64Array(classes.length + 1)
   /** The sum of all durations, in milliseconds. */
   sum = 0
 
-  /** Adds a duration in milliseconds, `times` times. */
+  /** Records `times` occurrences of a duration in milliseconds. */
   add(duration: number, times = 1): void {
     const time = Math.max(0, duration)
     let at = 0
@@ -18,14 +18,14 @@ export class Histogram {
   }
 }
 
-/** Of durations counted by their classes, only those that were longer. */
+/** Zeroes the buckets that start below `minMs`. */
 export function longer(counts: readonly number[], least: number): number[] {
   return counts.map((count, at) => ((classes[at - 1] ?? 0) >= least ? count : 0))
 }
 
 /**
- * The duration, in milliseconds, that this part of them did not exceed: the end of its class. Undefined if there are none, or if
- * they took longer than any class has room for.
+ * The upper bound, in milliseconds, of the bucket that contains the given percentile. Undefined if
+ * the histogram is empty or that is the overflow bucket.
  */
 export function percentile(part: number, counts: readonly number[]): number | undefined {
   let rest = part * counts.reduce((sum, count) => sum + count, 0)

@@ -1,4 +1,6 @@
-/** Measures how long things take in a server. Reads each event before the core takes it. */
+/**
+ * Measures a server's latencies for the metrics. It observes each event before the core handles it.
+ */
 
 import type { Event } from '../../core/events.js'
 import type { Kid } from '../../core/kids/kid-record.js'
@@ -11,21 +13,24 @@ import { Histogram } from './histogram.js'
 import { QueueTimes } from './queue-times.js'
 
 export class Timings implements Attached {
-  /** From an order to its answer. */
+  /** The time from an order to its answer. */
   readonly answers = new Histogram()
-  /** From the accept of a connection to its end. If it was parked in between, each time in a slot counts by itself. */
+  /**
+   * The time from accept to close. If a connection is parked in between, each period in a slot
+   * counts separately.
+   */
   readonly connections = new Histogram()
-  /** In the backlog; known only for TCP on Linux. */
+  /** The time spent in the backlog; known only for TCP on Linux. */
   readonly waits = new Histogram()
-  /** From the spawn of a kid until it is up. */
+  /** The time from a kid's spawn until it is up. */
   readonly starts = new Histogram()
-  /** Requests on kept connections that waited in their kid for a slot. */
+  /** The time that requests on keep-alive connections waited in their kid for a slot. */
   readonly #requestWaits = new Histogram()
-  /** Those that wait now, and how many have begun since the first of them came. */
+  /** Each kid's waiting requests, and how many have started since its queue was last empty. */
   readonly #requests = new WeakMap<Kid, { readonly queue: QueueTimes; begun: number }>()
   readonly #queues: QueueTimes[] = []
 
-  /** How many connections and requests have waited how long, by the classes of durations. */
+  /** The combined histogram of the waiting times of connections and requests. */
   allWaits(): number[] {
     return Array.from(
       this.waits.counts,
@@ -33,7 +38,7 @@ export class Timings implements Attached {
     )
   }
 
-  /** What a kid says may still be wrong, so it is only compared with the books. */
+  /** A kid's status has not been validated yet, so each case checks it against the state. */
   see(state: State, event: Event, now: number): void {
     if (event.type === 'turn') {
       for (const listener of state.listeners) {
@@ -42,7 +47,7 @@ export class Timings implements Attached {
       }
       return
     }
-    // It counts from the beginning, also if it was open before.
+    // A reopened listener counts from zero again.
     if (event.type === 'opened') delete this.#queues[event.listener]
     if (event.type !== 'status') return
     const { status } = event
@@ -95,7 +100,7 @@ export class Timings implements Attached {
     }
   }
 
-  /** undefined if the length of the backlog is not known. */
+  /** Returns undefined if the backlog's length is unknown. */
   #queueOf({ number, depthKnown }: ListenerState): QueueTimes | undefined {
     if (depthKnown) this.#queues[number] ??= new QueueTimes(this.waits)
     return this.#queues[number]
