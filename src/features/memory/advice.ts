@@ -1,4 +1,7 @@
-/** Says how many kids the memory is enough for. */
+/**
+ * Advice on how many kids fit into memory and how large V8 lets their heaps grow, for the log and
+ * for `preforkd --check`.
+ */
 
 import {
   kidsThatFit,
@@ -12,29 +15,34 @@ import type { LogLine, NewsOf } from '../../parent/news/log-lines.js'
 import { heapLimitOf } from './heap-limit.js'
 import { heedsMemory, memoryOf } from './memory.js'
 
-/** With a smaller old space, in MiB, most apps do not even start. */
+/** Most apps do not even start with a smaller old space. */
 const leastOldSpace = 32
 
-/** Memory allows no more kids. */
+/** The warning that memory allows no more kids. */
 export function shortageLine({ kids, memory }: NewsOf<'memoryShort'>): LogLine {
   const limit = `memory allows no more than ${inKids(kids)}`
   return ['warn', { kids }, `${limit}: ${figuresOf(memory)}; maxKids overrides this`]
 }
 
-/** Says how many kids like this one fit, and whether their heaps may outgrow the memory. Empty if the system does not tell. */
+/**
+ * Describes how many kids like the one with `pid` fit, and whether their heaps may outgrow the
+ * memory. Empty if memory figures are unavailable.
+ */
 export function adviceOn(pid: number, options: Options): string {
   const { maxKids, startKids } = options
   const memory = memoryOf([{ pid, isUp: true }])
   if (memory === undefined) return ''
   const kids = kidsThatFit(memory)
   const less = kids < maxKids ? `, fewer than maxKids (${maxKids})` : ''
-  // A pool that heeds memory may still start with so many.
+  // A pool that is limited by memory still starts `startKids` kids.
   const started = heedsMemory(options) ? startKids : maxKids
   const fitting = `memory is enough for ${inKids(kids)}${less}: ${figuresOf(memory)}\n`
   return `${fitting}${heapLine(memory, started, heapLimitOf(options))}`
 }
 
-/** A warning if V8 would let the heaps of so many kids grow beyond the memory; otherwise empty. */
+/**
+ * A warning if V8 would let the heaps of `kids` kids grow beyond the memory limit; otherwise empty.
+ */
 export function heapLine(memory: Memory, kids: number, heapLimit: number | undefined): string {
   const fits = heapLimit === undefined ? undefined : oldSpaceThatFits(memory, kids, heapLimit)
   if (heapLimit === undefined || fits === undefined) return ''
@@ -44,7 +52,7 @@ export function heapLine(memory: Memory, kids: number, heapLimit: number | undef
   return `${grown}: ${remedy}, or the kernel may kill kids\n`
 }
 
-/** The figures that decide how many kids fit. */
+/** Describes the figures that determine how many kids fit. */
 function figuresOf(memory: Memory): string {
   const sizes = [memory.limit, takenByOthers(memory), needOfKid(memory)]
   const [all, others, each] = sizes.map((bytes) => `${Math.round(bytes / 1e6)} MB`)

@@ -6,11 +6,14 @@ import type { Options } from '../../options/registry.js'
 import { isOwn } from '../../options/serves.js'
 import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
 
-/** Flags that change the size of the heap. Others may load modules. */
+/** Only flags that change the heap size are passed on, because others may load modules. */
 const ofHeap = /^--.*(heap|space)-size/
 const program = 'process.stdout.write(String(v8.getHeapStatistics().heap_size_limit))'
 
-/** The most bytes that the heap of a kid may have; undefined if kids are of another language, or if it cannot be found out. */
+/**
+ * V8's heap limit in bytes under the kids' flags; undefined for kids in other languages, or if the
+ * probe fails.
+ */
 export function heapLimitOf(options: Options): number | undefined {
   if (!isOwn(options.serves)) return undefined
   const { NODE_OPTIONS = '', ...env } = { ...process.env, ...options.env }

@@ -1,4 +1,4 @@
-/** Memory limits how many kids there are, and how large each may grow. */
+/** Limits the number of kids by available memory, and recycles kids that exceed `maxRss`. */
 
 import { oldestLeaving } from '../../core/kids/leaving.js'
 import { UsageError } from '../../errors.js'
@@ -29,7 +29,8 @@ attachToServers((server) => ({
 }))
 
 function lookAt(parent: Parent): void {
-  // Some kids have been leaving for longer than in a stop, and there is no memory for others.
+  // Some kids have been draining for longer than a stop allows, and there is no memory for new
+  // ones.
   if (oldestLeaving(parent.state, performance.now()) !== undefined && roomForKids(parent) === 0) {
     parent.tell({ type: 'crowded' })
   }
@@ -43,7 +44,10 @@ function lookAt(parent: Parent): void {
   }
 }
 
-/** Refuses a reload that needs all new kids beside all old ones, if they would not fit. */
+/**
+ * Rejects a reload that needs all new kids alongside all old ones, if they would not fit into
+ * memory.
+ */
 function refuseWithoutMemory(parent: Parent, { startKids, maxKids }: Options): void {
   const wanted = Math.min(maxKids, Math.max(startKids, parent.state.kids.size))
   const room = roomForKids(parent)

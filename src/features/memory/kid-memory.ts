@@ -1,18 +1,24 @@
-/** The memory of a kid. It is read once a second if `maxRss` is set, or if memory limits the pool. Only on Linux. */
+/**
+ * Reads a kid's memory usage from /proc, once per second if `maxRss` is set or memory limits the
+ * pool. Linux only.
+ */
 
 import { readOrEmpty } from '../../system/processes/proc.js'
 import { bytesOf, statOf } from '../../system/processes/stat.js'
 
 /**
- * The bytes of a kid that count for `limit`: all that it has, or with `ownOnly` those that it does not share. To find these
- * out takes the kernel a millisecond, so it is asked only of large kids.
+ * The bytes of a kid that count against `limit`: its RSS, or with `privateOnly` its private memory.
+ * Reading that takes the kernel a millisecond, so it is done only if the RSS exceeds the limit.
  */
 export function bytesOfKid(pid: number, ownOnly: boolean, limit: number): number | undefined {
   const resident = statOf(pid)?.rss
   return ownOnly && resident !== undefined && resident > limit ? ownBytes(pid) : resident
 }
 
-/** The bytes that only this process has; undefined if it has ended, if we may not know, or if this is not Linux. */
+/**
+ * A process's private memory in bytes; undefined if it has exited, if access is denied, or if this
+ * is not Linux.
+ */
 export function ownBytes(pid: number): number | undefined {
   const rollup = readOrEmpty(`/proc/${pid}/smaps_rollup`)
   if (rollup === '') return undefined
@@ -21,8 +27,9 @@ export function ownBytes(pid: number): number | undefined {
 }
 
 /**
- * The bytes of a process that no file holds, and that the kernel cannot drop. Everybody may read this number. It is what a control
- * group counts as "anon" for the process. undefined as above.
+ * A process's resident bytes that are not backed by a file, so the kernel cannot drop them. This is
+ * what a cgroup counts as "anon", and any user may read it. Undefined if the process has exited or
+ * this is not Linux.
  */
 export function anonymousBytes(pid: number): number | undefined {
   const [, resident, ofFiles] = readOrEmpty(`/proc/${pid}/statm`).split(' ')

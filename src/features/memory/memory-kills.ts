@@ -1,18 +1,21 @@
-/** Tells whether the kernel has killed a process because memory ran out. Asked for kids that end by SIGKILL. Linux only. */
+/**
+ * Detects whether the kernel's OOM killer killed a process. Used for kids that die from SIGKILL.
+ * Linux only.
+ */
 
 import { closeSync, constants, openSync, readSync } from 'node:fs'
 import { groupFolders } from '../../system/processes/control-groups.js'
 import { readOrEmpty } from '../../system/processes/proc.js'
 
-/** How many messages of the kernel to read at most. */
+/** The most messages to read from /dev/kmsg. */
 const mostMessages = 50_000
 
 /**
- * Returns what tells whether a process has died of this since the last question. If this process may not read the messages of the
- * kernel, any such kill in its control group since then counts.
+ * Returns a function that checks whether a process was OOM-killed since the previous call. If
+ * /dev/kmsg is not readable, any OOM kill in this process's cgroup since then counts.
  */
 export function killsByMemory(): (pid: number) => boolean {
-  /** How many there were on this machine, and in the control group of this process. */
+  /** The OOM kill counts of the machine and of this process's cgroup. */
   let last = { machine: killsOnMachine(), group: killsInGroup() }
   return (pid) => {
     const before = last
@@ -27,7 +30,7 @@ function killsOnMachine(): number {
   return countIn('/proc/vmstat')
 }
 
-/** In version 2 of control groups the count is in memory.events, in version 1 in memory.oom_control. */
+/** cgroup v2 has the count in memory.events, and v1 in memory.oom_control. */
 function killsInGroup(): number {
   const files = groupFolders('memory').map((folder) => [
     `${folder}/memory.events`,
@@ -44,7 +47,7 @@ function countIn(...files: string[]): number {
   return 0
 }
 
-/** Whether the kernel has said that it killed this process; undefined if its messages cannot be read. */
+/** Whether the kernel log reports killing this process; undefined if the log is not readable. */
 function isInMessages(pid: number): boolean | undefined {
   let fd: number
   try {
@@ -59,7 +62,7 @@ function isInMessages(pid: number): boolean | undefined {
       const message = buffer.toString('latin1', 0, readSync(fd, buffer))
       found = message.includes(`Killed process ${pid} `)
     } catch (error) {
-      // EPIPE: newer messages have taken the place of this one.
+      // EPIPE means that the ring buffer has overwritten this message.
       if ((error as NodeJS.ErrnoException).code !== 'EPIPE') break
     }
   }

@@ -1,17 +1,19 @@
-/** How much memory this process and its kids may have, and how much is taken. Only Linux tells. */
+/**
+ * Reads the memory limit of this process and its kids, and how much of it is in use. Linux only.
+ */
 
 import { groupFolders } from '../../system/processes/control-groups.js'
 import { readOrEmpty } from '../../system/processes/proc.js'
 
-/** A limit and what is taken of it, in bytes. */
+/** A memory limit and its current usage, in bytes. */
 export interface MemoryLimit {
   readonly limit: number
   readonly used: number
 }
 
 /**
- * Of all limits the one that is nearest to being reached: of the control groups of this process, or of the machine. undefined if
- * the system does not tell. `root` is another place for /proc and /sys. Takes some 0.1 ms.
+ * Returns the limit with the least room left, among this process's cgroups and the machine;
+ * undefined if unavailable. `root` is a path prefix for /proc and /sys. Takes about 0.1 ms.
  */
 export function nearestLimit(root = ''): MemoryLimit | undefined {
   const info = readOrEmpty(`${root}/proc/meminfo`)
@@ -20,12 +22,12 @@ export function nearestLimit(root = ''): MemoryLimit | undefined {
   const found: MemoryLimit[] = []
   if (available > 0) found.push({ limit: total, used: total - available })
   for (const folder of groupFolders('memory', root)) {
-    // Above memory.high the kernel slows processes down until they hardly run.
+    // Above memory.high, the kernel throttles processes until they hardly run.
     const limits = ['memory.max', 'memory.high', 'memory.limit_in_bytes']
       .map((name) => Number.parseInt(readOrEmpty(`${folder}/${name}`), 10))
       .filter((limit) => limit > 0)
     const limit = Math.min(...limits)
-    // A group without a limit says "max", or in version 1 a number that no machine has.
+    // An unlimited cgroup reports "max", or in v1 a number larger than any machine's memory.
     if (limit < (total || Number.POSITIVE_INFINITY)) {
       found.push({ limit, used: usedIn(folder) })
     }
@@ -33,20 +35,22 @@ export function nearestLimit(root = ''): MemoryLimit | undefined {
   return found.sort((a, b) => a.limit - a.used - (b.limit - b.used))[0]
 }
 
-/** What a group uses, without copies of files: the kernel drops these when it needs memory, if no process has mapped them. */
+/**
+ * A cgroup's usage without its unmapped page cache, which the kernel reclaims when it needs memory.
+ */
 function usedIn(folder: string): number {
   const [now = '', then = ''] = ['memory.current', 'memory.usage_in_bytes'].map((name) =>
     readOrEmpty(`${folder}/${name}`),
   )
   const stat = readOrEmpty(`${folder}/memory.stat`)
-  // In version 1 only the totals count the groups below.
+  // In cgroup v1, only the total_ fields include child groups.
   const of = (name: string) => figure(stat, `total_${name}`) || figure(stat, name)
   const droppable =
     of('active_file') + of('inactive_file') - of(then === '' ? 'file_mapped' : 'mapped_file')
   return Number(now || then) - Math.max(0, droppable)
 }
 
-/** The number after a name at the start of a line; 0 if there is none. */
+/** The number after `name` at the start of a line; 0 if there is none. */
 function figure(text: string, name: string): number {
   return Number(new RegExp(`^${name}\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
 }

@@ -1,4 +1,4 @@
-/** Looks how much memory there is for kids, for a pool whose size depends on it. Asked once a second. */
+/** Measures the memory available to kids, once per second, for pools whose size depends on it. */
 
 import { type Memory, moreKidsNow } from '../../core/pool/memory.js'
 import type { Options } from '../../options/registry.js'
@@ -6,18 +6,17 @@ import type { Parent } from '../../parent/loop/parent.js'
 import { anonymousBytes } from './kid-memory.js'
 import { nearestLimit } from './memory-limit.js'
 
-/** Whether memory limits the pool. Who gives a number of kids gets that number. */
+/** Whether memory limits the pool. An explicit number of kids always wins. */
 export function heedsMemory({ fixed, given }: Options): boolean {
   return !fixed && !given.includes('maxKids')
 }
 
-/** A kid's process. */
 export interface KidProcess {
   readonly pid: number
   readonly isUp: boolean
 }
 
-/** What is known of the memory now; undefined if the system does not tell. `before`: what a kid had when one was last up. */
+/** Measures memory now; undefined if unavailable. `lastBytesPerKid` is used while no kid is up. */
 export function memoryOf(kids: readonly KidProcess[], before = 0): Memory | undefined {
   const nearest = nearestLimit()
   if (nearest === undefined) return undefined
@@ -32,19 +31,22 @@ export function memoryOf(kids: readonly KidProcess[], before = 0): Memory | unde
     up++
   }
   const ofKid = up === 0 ? before : ofUp / up
-  // Some systems hide the processes of other users, even from their parent.
+  // Some systems hide other users' processes, even from their parent.
   if (ofKid === 0 && kids.some(({ isUp }) => isUp)) return undefined
   return { ...nearest, ofKids, ofKid }
 }
 
 type Asked = Pick<Parent, 'state' | 'pidOf'>
 
-/** The memory for the kids of a server; undefined also if it does not limit the pool. */
+/**
+ * The memory figures for a server's kids; undefined if unavailable or if memory does not limit the
+ * pool.
+ */
 export function memoryForKids(parent: Asked & Pick<Parent, 'options'>): Memory | undefined {
   return heedsMemory(parent.options) ? memoryWith(parent) : undefined
 }
 
-/** For how many more kids there is memory now. */
+/** How many more kids fit into memory now. */
 export function roomForKids(parent: Asked): number {
   return moreKidsNow(memoryWith(parent), parent.state.kids.size)
 }

@@ -1,4 +1,4 @@
-/** The option for kids that grow. */
+/** The `maxRss` option, for kids whose memory grows. */
 
 import { sizeOrOff } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
