@@ -1,20 +1,22 @@
-/** Where the debuggers of kids listen, with `inspectKids`. */
+/** The addresses and flags of the kids' debuggers, for the `inspectKids` option. */
 
 import type { Options } from '../../options/registry.js'
 import type { DebuggerPlace } from './options.js'
 
-/** The largest port. */
 const lastPort = 65_535
 
-/** Where the debugger of the kid with this index listens; undefined without `inspectKids`, or if no port is left. */
+/**
+ * The debugger address for the kid with this index; undefined without `inspectKids`, or if the port
+ * would be too high.
+ */
 export function debuggerOf({ inspectKids }: Options, index: number): DebuggerPlace | undefined {
   if (inspectKids === undefined) return undefined
   const port = inspectKids.port + index
-  // TTIN may add a kid for which no port is left. It starts without a debugger.
+  // SIGTTIN may add a kid for which no port is left. That kid starts without a debugger.
   return port > lastPort ? undefined : { host: inspectKids.host, port }
 }
 
-/** A warning for the start if other machines can reach the debuggers. */
+/** Returns a startup warning if other machines can reach the debuggers. */
 export function debuggerWarning({ inspectKids }: Options): string | undefined {
   if (inspectKids === undefined) return undefined
   const { host, port } = inspectKids
@@ -22,7 +24,10 @@ export function debuggerWarning({ inspectKids }: Options): string | undefined {
   return `inspectKids opens debuggers on ${host}:${port} and the ports after it: anyone who can connect to them can run code in your kids`
 }
 
-/** The kid itself reports where its debugger listens. The messages of Node.js would be warnings in the log. */
+/**
+ * Silences Node's own inspector messages, which would be logged as warnings. The kid reports its
+ * debugger's address itself.
+ */
 export function debuggerFlags({ host, port }: DebuggerPlace): string[] {
   return [`--inspect=${host}:${port}`, '--inspect-publish-uid=http']
 }

@@ -1,4 +1,4 @@
-/** The debugger of a kid, with `inspectKids`. */
+/** Reports and closes a kid's debugger, for the `inspectKids` option. */
 
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'

@@ -1,4 +1,4 @@
-/** Finds out where a kid hangs. Also opens the debuggers of `inspectKids`. */
+/** Captures the stack of a blocked kid. Also opens the debuggers of `inspectKids`. */
 
 import type { ToldEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/numbers.js'
@@ -16,14 +16,14 @@ import { InspectorNotices } from './inspector-notices.js'
 import { guiltyOf } from './stack-frames.js'
 import { suspects } from './suspicion.js'
 
-/** How often, in milliseconds, the parent looks whether kids hang. */
+/** How often the parent checks for blocked kids. */
 const lookEvery = 1_000
 
 export class Stacks implements Attached {
   readonly #server: Preforker
-  /** To find out what kids do: our own, except those that a person debugs. */
+  /** One for each built-in kid, except those that a person is debugging. */
   readonly inspections = new Map<KidNumber, Inspection>()
-  /** When the last examination of each kid began. */
+  /** When each kid's last examination began. */
   readonly #examined = new Map<KidNumber, number>()
   #again: NodeJS.Timeout | undefined
 
@@ -58,7 +58,7 @@ export class Stacks implements Attached {
     }
   }
 
-  /** What the kid does since it has last said something, if it was examined. */
+  /** The result of the last examination, if the kid has been silent since then. */
   doing(kid: KidNumber): Occupation | undefined {
     const inspection = this.inspections.get(kid)
     const { found } = inspection ?? {}
@@ -81,7 +81,10 @@ export class Stacks implements Attached {
     if (warning !== undefined) this.#server.log.warn(warning)
   }
 
-  /** Examines kids that seem to hang. Looks again before the next call if another one will by then. */
+  /**
+   * Examines kids that seem blocked. Schedules an extra check if another kid becomes due before
+   * `nextTickAt`.
+   */
   look(next = performance.now() + lookEvery): void {
     clearTimeout(this.#again)
     const kids = [...(this.#server.parent?.state.kids.values() ?? [])]

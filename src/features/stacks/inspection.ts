@@ -1,4 +1,7 @@
-/** Finds out what a kid does, through the inspector of Node.js. Each kid has one; it does nothing until it is asked. */
+/**
+ * Finds out what a kid is doing, through Node's inspector. Each kid has an Inspection, which is
+ * idle until it is used.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -12,37 +15,43 @@ import { userListeningAt } from './system/listening-user.js'
 import { callOf } from './system/system-call.js'
 import { letGo, takeStack } from './take-stack.js'
 
-/** How long, in milliseconds, the inspector may take to open: it does so when JavaScript runs, or at the next event. */
+/** How long the inspector may take to open. It opens when JavaScript runs, or at the next event. */
 const opening = 2_000
-/** How long, in milliseconds, a kid may take to stop where it is. One that waits for events never does. */
+/** How long a kid may take to pause. A kid that is waiting for events never does. */
 const pausing = 1_000
-/** How long, in milliseconds, everything may take after the inspector has opened. */
+/** The default time limit for a session, once the inspector is open. */
 const mostTime = 5_000
-/** The longest message, in bytes: about a thousand frames. More would hold up the parent. */
+/** Enough for about a thousand stack frames. A larger message would block the parent. */
 const mostBytes = 1_048_576
 
-/** What a kid did when it was asked. */
+/** What a kid was doing when it was examined. */
 export interface Found {
-  /** When it was asked, by the clock of `performance.now`. */
+  /** When it was examined, on the `performance.now` clock. */
   readonly at: number
-  /** The innermost function first; empty if no JavaScript ran, or if the stack could not be taken. */
+  /** Innermost frame first; empty if no JavaScript was running or the stack could not be taken. */
   readonly stack: readonly string[]
-  /** What else it did, in words that follow "it was"; empty if it is not known. */
+  /** The system call that it was in, as words that follow "it was"; empty if unknown. */
   readonly call: string
 }
 
 export class Inspection {
   readonly #kid: Pick<KidProcess, 'pid' | 'openInspector'>
   readonly notices: InspectorNotices
-  /** Where the inspector was open last. It still is if the event loop of the kid has not turned since. */
+  /**
+   * The inspector's last address. It is still open there if the kid's event loop has not turned
+   * since.
+   */
   #address: string | undefined
-  /** Settles when the examination ends that is under way. */
+  /** Resolves when the examination in progress ends. */
   examining: Promise<void> | undefined
-  /** Whether somebody uses the inspector. */
+  /** Whether the inspector is in use. */
   isBusy = false
-  /** Node.js does not let the kid open its inspector: by its flags, or because the kid has just begun. */
+  /**
+   * Node.js does not let the kid open its inspector, because of its flags or because it has only
+   * just started.
+   */
   #isRefused = false
-  /** What was found last; undefined if nobody has asked yet, or if there is no answer yet. */
+  /** The result of the last examination; undefined until one has finished. */
   found: Found | undefined
 
   constructor(kid: Pick<KidProcess, 'pid' | 'openInspector'>, notices: InspectorNotices) {
@@ -50,14 +59,20 @@ export class Inspection {
     this.notices = notices
   }
 
-  /** Why the inspector did not open, in words that follow a colon; empty if the kid opens it once JavaScript runs. */
+  /**
+   * Why the inspector did not open, as words that follow a colon; empty if it will open once
+   * JavaScript runs.
+   */
   get whyClosed(): string {
     const { othersAt } = this.notices
     if (othersAt !== undefined) return `it is already open at ${othersAt}`
     return this.#isRefused ? 'Node.js does not allow it' : ''
   }
 
-  /** Finds out what the kid does. Never rejects, and never takes long. Does nothing while somebody else uses the inspector. */
+  /**
+   * Finds out what the kid is doing. Never rejects and never takes long. Does nothing while the
+   * inspector is in use.
+   */
   examine(): Promise<void> {
     if (this.examining === undefined && !this.isBusy) {
       this.examining = this.#examine().finally(() => {
@@ -69,7 +84,7 @@ export class Inspection {
 
   async #examine(): Promise<void> {
     const at = performance.now()
-    // This turn of the event loop has looked at all kids. To load the client takes 15 ms the first time.
+    // Let the current turn finish checking all kids. Loading the client takes 15 ms the first time.
     await nextTurn()
     const frames = await this.use((client) => takeStack(client, pausing)).catch(() => undefined)
     const { pid } = this.#kid
@@ -78,8 +93,9 @@ export class Inspection {
   }
 
   /**
-   * Lets `act` use the inspector, for at most `limit` milliseconds. Settles with undefined if it does not open now. @throws
-   * SystemError
+   * Calls `action` with an inspector client, for at most `timeoutMs`. Resolves with undefined if
+   * the inspector does not open now.
+   * @throws SystemError
    */
   async use<Result>(
     act: (client: InspectorClient) => Promise<Result>,
@@ -97,7 +113,10 @@ export class Inspection {
     }
   }
 
-  /** Opens the inspector. Returns false if the kid cannot do that now. If it does so later, it is closed again then. */
+  /**
+   * Opens the inspector. Returns false if the kid cannot do that now; if it opens later, it is
+   * closed again.
+   */
   async #open(): Promise<boolean> {
     this.#isRefused = !this.#kid.openInspector()
     if (this.#isRefused) return false
@@ -112,10 +131,11 @@ export class Inspection {
   }
 
   /**
-   * Connects to where the inspector was open last; undefined if it is not open there.
+   * Connects to the inspector's last address; undefined if it is not open there.
    *
-   * A kid can write what looks like the address of its inspector. So the parent connects only to a program of the kid's own
-   * user, where the kid could connect too, and asks it for nothing but a path that looks like a uuid.
+   * A kid can print a forged inspector address. So the parent connects only to a process of the
+   * kid's own user, which the kid could reach itself, and requests only a path that looks like a
+   * UUID.
    */
   async #connect(limit = mostTime): Promise<InspectorClient | undefined> {
     const address = this.#address

@@ -1,17 +1,20 @@
-/** Talks with the inspector of a kid, by the Chrome DevTools Protocol. Used by the parent for stacks, by `preforkd ctl` for profiles. */
+/**
+ * A Chrome DevTools Protocol client for a kid's inspector. The parent uses it for stacks, and
+ * `preforkd ctl` for profiles.
+ */
 
 import { Agent } from 'node:http'
 import type { WebSocket } from 'ws'
 import { SystemError } from '../../errors.js'
 
-/** What the inspector answers. */
+/** The inspector's response to a call. */
 interface Answer {
   readonly id?: number
   readonly result?: unknown
   readonly error?: { readonly message?: string }
 }
 
-/** Called with the whole message of an event: most of them are not worth parsing. */
+/** Receives an event's raw message, because most events are not worth parsing. */
 type Hear = (message: Buffer) => void
 
 interface Question {
@@ -24,7 +27,7 @@ export class InspectorClient {
   readonly #questions = new Map<number, Question>()
   readonly #events = new Map<string, Hear>()
   readonly address: string
-  /** Settles when the connection has ended, for whatever reason. Never rejects. */
+  /** Resolves when the connection has closed for any reason. Never rejects. */
   readonly closed: Promise<void>
   #lastId = 0
 
@@ -41,11 +44,13 @@ export class InspectorClient {
     })
   }
 
-  /** Connects. A message of more than `mostBytes` ends the connection. @throws SystemError */
+  /**
+   * Connects. A message larger than `maxMessageBytes` closes the connection. @throws SystemError
+   */
   static async open(address: string, mostBytes: number, signal: AbortSignal) {
-    // Loaded only when somebody needs it.
+    // Loaded lazily, because most servers never need it.
     const { WebSocket } = await import('ws')
-    // An agent of its own goes through no proxy.
+    // A dedicated agent bypasses any global proxy.
     const socket = new WebSocket(address, {
       agent: new Agent(),
       perMessageDeflate: false,
@@ -56,7 +61,7 @@ export class InspectorClient {
     if (signal.aborted) stop()
     signal.addEventListener('abort', stop)
     return new Promise<InspectorClient>((resolve, reject) => {
-      // After that, an error only ends the connection.
+      // Once the socket is open, an error only closes the connection.
       socket.on('error', (error: NodeJS.ErrnoException) =>
         reject(
           new SystemError('connecting to the inspector of a kid', error.code ?? error.message),
@@ -66,7 +71,10 @@ export class InspectorClient {
     })
   }
 
-  /** Calls a method, and settles with its result. Rejects if it fails, or if the connection ends. */
+  /**
+   * Calls a protocol method and resolves with its result. Rejects if the call fails or the
+   * connection closes.
+   */
   ask(method: string, params: object = {}): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId
@@ -75,12 +83,12 @@ export class InspectorClient {
     })
   }
 
-  /** Calls `hear` for each event of this name. */
+  /** Calls `listener` for each event with this name. */
   on(event: string, hear: Hear): void {
     this.#events.set(event, hear)
   }
 
-  /** Ends the connection at once. */
+  /** Closes the connection immediately. */
   close(): void {
     this.#socket.terminate()
   }
@@ -101,7 +109,7 @@ export class InspectorClient {
   }
 }
 
-/** A message as an object; undefined if it is no JSON: whoever answers may be anybody. */
+/** Parses a message; undefined if it is not a JSON object. The peer is not trusted. */
 export function parsed(data: Buffer): Answer | undefined {
   try {
     const value: unknown = JSON.parse(data.toString())

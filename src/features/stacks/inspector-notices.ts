@@ -1,33 +1,40 @@
 /** Finds the address of a kid's inspector in what Node.js writes on standard error, and keeps it out of the log. One for each stderr. */
 
-/** What Node.js says when the inspector has opened, and again when nobody is connected any more. */
+/** Node.js prints these when the inspector opens, and again when the last client disconnects. */
 const ready = [/Debugger listening on ws:\S*/, /For help, see: https:\/\/nodejs\.org\/\S*/]
 const closed = /Debugger ending on ws:\S*/
 const attached = /Debugger attached\./
-/** Said by a kid that ends meanwhile: Node.js 20 ends only when nobody is connected any more. */
+/**
+ * Printed by a kid that exits during a session. Node.js 20 exits only after all clients have
+ * disconnected.
+ */
 const waiting = /Waiting for the debugger to disconnect\.\.\./
 
 /*
- * The address, as Node.js writes it for the flags that kids have. A kid can write such a line too. So nothing else is taken
- * for one, and whoever connects looks first who listens there: see inspection.ts.
+ * Matches exactly the address that Node.js prints with the kids' flags. A kid can forge such a
+ * line, so nothing else is accepted, and the owner of the port is checked before connecting: see
+ * inspection.ts.
  */
 const address =
   /Debugger listening on (ws:\/\/127\.0\.0\.1:\d{4,5}\/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})\r?\n/
-/** The same of an inspector that the app has opened, or a person. */
+/** Matches the messages of an inspector that the app or a person has opened. */
 const ofOthers = /Debugger (listening|ending) on ws:\/\/([\w.:[\]]+)/
-/** No line with an address is longer, in characters. */
+/** No line with an address is longer than this. */
 const longest = 120
 
 export class InspectorNotices {
-  /** How often each notice is still to come. Any other is that of a person who debugs. */
+  /**
+   * How many more times each message is expected. Any others come from a person's debugging
+   * session.
+   */
   readonly #expected = new Map<RegExp, number>()
-  /** What is waited for, and who is to hear of it. */
+  /** The callback for each message that is being waited for. */
   readonly #awaited = new Map<RegExp, (found: string) => void>()
   /** Who waits for an address, by process, the latest last. */
   readonly #opening = new Map<object, (address: string) => void>()
   #end = ''
   #lastOpening: Promise<unknown> = Promise.resolve()
-  /** Where somebody else has opened the inspector; undefined if it is not open. */
+  /** The address at which someone else has opened the inspector; undefined if nobody has. */
   othersAt: string | undefined
 
   /**
@@ -57,20 +64,23 @@ export class InspectorNotices {
   }
 
   /**
-   * Somebody connects to the inspector, and closes it afterwards: even if it was opened twice. `leave` is called if the kid
-   * waits until nobody is connected.
+   * Call before a client connects and then closes the inspector, even if it was opened twice.
+   * `onKidWaiting` is called if the kid waits for the client to disconnect.
    */
   expectClient(leave?: () => void): void {
     this.#hide(attached, ...ready, waiting, closed)
     if (leave !== undefined) this.#awaited.set(waiting, leave)
   }
 
-  /** The parent has disconnected. */
+  /** Call when the parent has disconnected. */
   endClient(): void {
     this.#awaited.delete(waiting)
   }
 
-  /** Looks through bytes as they come: a kid may write so much that most of it is never looked at otherwise. */
+  /**
+   * Scans raw stderr chunks, because a kid may write so much that most of it is never split into
+   * lines.
+   */
   scan(chunk: Buffer): void {
     if (this.#awaited.size === 0) return
     const text = this.#end + chunk.toString('latin1')
@@ -84,7 +94,10 @@ export class InspectorNotices {
     }
   }
 
-  /** A line without what Node.js says of the inspector. It may follow what the app has written without a newline. */
+  /**
+   * Removes the expected inspector messages from a line. They may follow app output that has no
+   * newline.
+   */
   strip(line: string): string {
     let rest = line
     for (const [notice, count] of this.#expected) {

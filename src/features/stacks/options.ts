@@ -1,16 +1,19 @@
-/** The option for debuggers of kids. */
+/** The `inspectKids` option, which gives each kid a debugger. */
 
 import { type Kind, refuse } from '../../options/kinds.js'
 import { addOptions, type Of, type Options } from '../../options/registry.js'
 import { onlyOfNode, type Rows } from '../../options/row.js'
 
-/** Where the first kid's debugger listens. The host is written as in an address: `[::1]`. */
+/** The address of a kid's debugger. An IPv6 host is in brackets: `[::1]`. */
 export interface DebuggerPlace {
   readonly host: string
   readonly port: number
 }
 
-/** The address of a debugger, in the form of Node.js, which allows the same ports. undefined if there is none. */
+/**
+ * Parses a debugger address with the syntax and port range of Node's --inspect. Undefined means
+ * off.
+ */
 const debuggerPlace: Kind<'on' | 'off' | number | string, DebuggerPlace | undefined> = {
   placeholder: '[HOST:PORT]',
   hasOff: true,
@@ -59,7 +62,7 @@ addOptions(debuggerRows, 'nodeArgs', [
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
-    /** Where the kid's debugger listens, if it has one. */
+    /** The address of the kid's debugger, if it has one. */
     readonly debugger?: DebuggerPlace | undefined
   }
 }

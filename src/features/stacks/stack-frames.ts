@@ -1,22 +1,21 @@
-/** Says in which functions of an app a kid is, from the frames that its inspector tells. Pure. */
+/** Filters and formats the stack frames that a kid's inspector reports. Pure. */
 
 import { fileURLToPath } from 'node:url'
 import { escapeUnseen } from '../../parent/kids/kid-output.js'
 
-/** A function that has been called and has not returned. */
+/** One stack frame. */
 export interface Frame {
-  /** Empty if it has none. */
+  /** Empty for an anonymous function. */
   readonly name: string
-  /** The URL or path of the file, or what else the script calls itself. */
+  /** The file's URL or path, or whatever name the script has. */
   readonly file: string
-  /** From 1 on. */
+  /** Lines and columns start at 1. */
   readonly line: number
   readonly column: number
 }
 
-/** How many frames are told. */
 const mostFrames = 20
-/** How long one may be, in characters: a kid can call its functions as it likes. */
+/** Frames are truncated, because a kid chooses its own function names. */
 const longest = 300
 
 const isNode = ({ file }: Frame) => file === '' || file.startsWith('node:')
@@ -24,8 +23,8 @@ const isOurs = ({ file }: Frame) => /(^|\/)preforkd\/(dist|src)\//.test(file)
 const isOfPackage = ({ file }: Frame) => file.includes('/node_modules/')
 
 /**
- * The frames as text, the innermost first. Those of Node.js and preforkd are left out, unless there are no others. If there
- * are too many, those of the app stay rather than those of packages.
+ * Formats the frames, innermost first. Frames of Node.js and preforkd are omitted unless there are
+ * no others. If there are too many, the app's frames take priority over those of packages.
  */
 export function tellFrames(frames: readonly Frame[]): string[] {
   const told =
@@ -38,7 +37,10 @@ export function tellFrames(frames: readonly Frame[]): string[] {
   return told.filter((frame) => chosen.has(frame)).map(frameText)
 }
 
-/** The innermost function, and from where the app has called it if it is not the app's own. In words that follow "in". */
+/**
+ * Names the innermost frame and, if that is not the app's own, the app frame that called it. The
+ * text follows the word "in".
+ */
 export function guiltyOf(stack: readonly string[]): string {
   const [first = ''] = stack
   const own = stack.find((frame) => !frame.includes('/node_modules/') && !frame.includes('node:'))

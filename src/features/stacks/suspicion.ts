@@ -1,20 +1,32 @@
-/** Says of which kids the parent should find out what they do, because they seem to hang. Pure; asked once a second. */
+/**
+ * Selects the kids that seem blocked, so that the parent can take their stacks. Pure; called once
+ * per second.
+ */
 
 import type { Kid } from '../../core/kids/kid-record.js'
 import type { KidNumber } from '../../core/numbers.js'
 
 const never = Number.POSITIVE_INFINITY
 
-/** A kid answers a ping or an order in less than a millisecond. After so many without an answer, it is suspected to hang. */
+/**
+ * A kid normally answers a ping or an order within a millisecond. After this long, it is suspected
+ * of being blocked.
+ */
 const suspiciousAfter = 500
-/** So many kids may be examined within so many milliseconds. If more hang at once, they mostly hang in the same way. */
+/**
+ * At most this many kids are examined per window. If more block at once, they usually have the same
+ * cause.
+ */
 const mostExamined = 3
 const within = 10_000
 
-/** When the examination of each kid began. */
+/** When each kid's last examination began. */
 export type Examined = ReadonlyMap<KidNumber, number>
 
-/** The kids to examine now, and when to ask again if that is before the next look; otherwise Infinity. */
+/**
+ * Returns the kids to examine now, and the time at which the next one becomes due (Infinity if none
+ * does).
+ */
 export function suspects(kids: Iterable<Kid>, examined: Examined, now: number) {
   let left = mostExamined
   for (const at of examined.values()) if (at > now - within) left--
@@ -23,7 +35,7 @@ export function suspects(kids: Iterable<Kid>, examined: Examined, now: number) {
   for (const kid of kids) {
     const from = suspectedFrom(kid)
     const at = examined.get(kid.number)
-    // If it has said nothing since, it still does what it did then.
+    // A kid that has been silent since its last examination is still doing the same thing.
     if (from === never || (at !== undefined && at > kid.heardAt)) continue
     if (from > now) next = Math.min(next, from)
     else if (found.length < left) found.push(kid.number)
@@ -31,11 +43,13 @@ export function suspects(kids: Iterable<Kid>, examined: Examined, now: number) {
   return { kids: found, next }
 }
 
-/** From when on a kid is suspected: at the latest when half of the time is over after which it will be killed. */
+/**
+ * The time from which a kid is suspected: no later than halfway to the timeout that would kill it.
+ */
 export function suspectedFrom(kid: Kid): number {
   const { stage, since, heardAt, deadline, ping, order, patience, inspectedAt } = kid
   if (stage === 'killed' || inspectedAt !== undefined) return never
-  // Nobody asks it whether its event loop turns. But it has said nothing for a long time.
+  // A kid that is not up gets no pings, so judge by how long it has been silent.
   if (stage !== 'up') return (Math.max(since, heardAt) + deadline) / 2
   const pinged =
     ping === undefined ? never : ping.since + Math.min(suspiciousAfter, patience.hang / 2)

@@ -1,23 +1,27 @@
-/** Takes the stack of a kid through its inspector, whatever its JavaScript does. Used for kids that hang, and on demand. */
+/**
+ * Takes a kid's stack through its inspector, even during a busy loop. Used for blocked kids and for
+ * `ctl stack`.
+ */
 
 import pTimeout from 'p-timeout'
 import { type InspectorClient, parsed } from './inspector-client.js'
 import type { Frame } from './stack-frames.js'
 
-/** Of deeper stacks only the innermost frames are looked at. */
+/** Only this many of the innermost frames are read. */
 const mostLookedAt = 200
-/** How much of the news of a script is read, in bytes. A source map may follow, which can be large. */
+/** How much of a scriptParsed event is read. A large source map may follow. */
 const headOfScript = 4_096
 
-/** A frame as the inspector tells it, with lines and columns from 0 on. */
+/** A frame as the inspector reports it, with zero-based lines and columns. */
 interface CallFrame {
   readonly functionName?: unknown
   readonly location?: { scriptId?: unknown; lineNumber?: unknown; columnNumber?: unknown }
 }
 
 /**
- * Interrupts the JavaScript of a kid, and returns where it is. Returns undefined if none runs within `patience` milliseconds:
- * the kid waits for an event, or for a call that is not JavaScript. The kid stays interrupted until the client lets it go.
+ * Pauses a kid's JavaScript and returns its stack. Returns undefined if no JavaScript runs within
+ * `timeoutMs`, because the kid is waiting for an event or is in native code. The kid stays paused
+ * until `resumeAndClose`.
  * @throws SystemError
  */
 export async function takeStack(
@@ -52,8 +56,9 @@ function framesOf(message: Buffer, files: ReadonlyMap<string, string>): Frame[] 
 }
 
 /*
- * The kid finds the lines of the sources itself: a source map may be large, and the parent has no time for that. Node.js
- * knows the maps only if it was started with --enable-source-maps, or if a loader such as tsx has asked for it.
+ * This script resolves source maps inside the kid, because a map may be large and must not block
+ * the parent. Node.js knows the maps only with --enable-source-maps, or if a loader such as tsx has
+ * enabled them.
  */
 const findSources = `(frames) => {
   const { readFileSync } = require('node:fs')
@@ -85,11 +90,11 @@ const findSources = `(frames) => {
   })
 }`
 
-/** The same frames, with the lines of the sources from which an app was compiled. */
+/** Maps the frames to the original sources from which the app was compiled. */
 async function inSources(client: InspectorClient, frames: Frame[]): Promise<readonly Frame[]> {
   const answer = (await client.ask('Runtime.evaluate', {
     expression: `(${findSources})(${JSON.stringify(frames)})`,
-    // With this there is `require`.
+    // This provides `require`.
     includeCommandLineAPI: true,
     returnByValue: true,
     silent: true,
@@ -104,8 +109,9 @@ async function inSources(client: InspectorClient, frames: Frame[]): Promise<read
 }
 
 /*
- * Node.js opens the inspector twice: when it interrupts JavaScript, and when the event loop turns, if it is not open then. So
- * a kid that hangs closes it only after two turns: the first may have begun before.
+ * Node.js opens the inspector twice: when it interrupts JavaScript, and again on the next event
+ * loop turn if it is not open then. So a blocked kid closes it only after two turns, because the
+ * first may have begun already.
  */
 const closeLater = `setImmediate(() => setImmediate(() => {
   // The next time it is to get any free port again.
@@ -113,14 +119,14 @@ const closeLater = `setImmediate(() => setImmediate(() => {
   process._debugEnd()
 }))`
 
-/** Lets the kid go on. It closes its inspector as soon as its event loop turns. Never rejects. */
+/** Resumes the kid, which closes its inspector as soon as its event loop turns. Never rejects. */
 export async function letGo(client: InspectorClient): Promise<void> {
   try {
-    // Otherwise the next expression would be interrupted too.
+    // Otherwise the next expression would be paused too.
     await client.ask('Debugger.disable')
     await client.ask('Runtime.evaluate', { expression: closeLater, silent: true })
   } catch {
-    // The kid has died, or somebody else has closed it.
+    // The kid has died, or someone else has closed the inspector.
   }
   client.close()
 }

@@ -1,16 +1,19 @@
-/** The kid's debugger, with `inspectKids`. Says where it listens, or waits until the kid before it has freed the port. */
+/**
+ * The kid's debugger, for `inspectKids`. Logs its address, or waits until the previous kid has
+ * freed the port.
+ */
 
 import inspector from 'node:inspector'
 import { connect } from 'node:net'
 import type { DebuggerPlace } from '../options.js'
 
-/** How often, in milliseconds, to try a port that is taken. */
+/** How often to retry a port that is in use. */
 const retryEvery = 250
 
 /**
- * Says in the log where the debugger listens. Node.js opens it before the kid's own code runs, but gives up if the port is
- * taken. During a reload, or when a kid is recycled, the kid before this one still has the port. So open the debugger as
- * soon as the port is free, unless `drain` has begun before that.
+ * Logs the debugger's address. Node.js opens the debugger before the kid's code runs, but gives up
+ * if the port is in use. During a reload or recycling, the previous kid still holds the port. So
+ * retry until it is free, unless `drain` aborts first.
  */
 export function tellDebugger(place: DebuggerPlace, drain: AbortSignal): void {
   const at = `${place.host}:${place.port}`
@@ -35,8 +38,8 @@ export function tellDebugger(place: DebuggerPlace, drain: AbortSignal): void {
 }
 
 /**
- * Closes the debugger's port, and blocks the event loop until an attached debugger has detached. Only Node.js 20 does that
- * by itself in `process.exit`.
+ * Closes the debugger's port, and blocks until an attached debugger has detached. Only Node.js 20
+ * does this by itself in `process.exit`.
  */
 export function closeDebugger(): void {
   if (inspector.url() === undefined) return
@@ -44,7 +47,7 @@ export function closeDebugger(): void {
   inspector.close()
 }
 
-/** Writes a line for the log. The kid's logger is not used, because it is loaded only when a handler logs. */
+/** Logs through stderr, because the kid's logger is loaded only when a handler logs. */
 function say(msg: string): void {
   process.stderr.write(`${JSON.stringify({ level: 30, msg })}\n`)
 }

@@ -1,14 +1,20 @@
-/** Whose program listens at a port of this machine. Asked before the parent connects to where a kid says it listens. Only on Linux. */
+/**
+ * Finds the user that listens on a loopback port. The parent checks this before it connects to an
+ * address that a kid printed. Linux only.
+ */
 
 import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 
-/** More is not read, in bytes: about 7,000 listeners. */
+/** Enough for about 7,000 listeners. */
 const most = 1_048_576
-/** The state of a listener in this file. Listeners stand before all connections. */
+/** TCP_LISTEN in /proc/net/tcp, where listeners come before all connections. */
 const listening = '0A'
 
-/** The uid of the program that listens at a port of 127.0.0.1; undefined if there is none, or if the system does not tell. */
+/**
+ * The uid that owns the listener on 127.0.0.1:`port`; undefined if there is none or it cannot be
+ * determined.
+ */
 export async function userListeningAt(port: number): Promise<number | undefined> {
   const wanted = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
   const table = createReadStream('/proc/self/net/tcp', { end: most })

@@ -1,9 +1,15 @@
-/** In which system call a process waits, and for what. Asked of kids that hang outside JavaScript. Only on Linux, and where the kernel lets the parent look. */
+/**
+ * Finds the system call in which a process is blocked, for kids that block outside JavaScript.
+ * Linux only, and only if the parent may read /proc/PID/syscall.
+ */
 
 import { readlinkSync } from 'node:fs'
 import { readOrEmpty } from '../../../system/processes/proc.js'
 
-/** Calls that take a descriptor first, by what they do to its file. Their numbers depend on the processor. */
+/**
+ * The numbers of system calls whose first argument is a descriptor, by CPU architecture and by
+ * action.
+ */
 const onFiles: Readonly<Record<string, Readonly<Record<string, readonly number[]>>>> = {
   x64: {
     reading: [0, 17, 19, 45, 47],
@@ -21,7 +27,10 @@ const onFiles: Readonly<Record<string, Readonly<Record<string, readonly number[]
   },
 }
 
-/** What the main thread waits for, in words that follow "it was"; undefined if it runs, or if nobody tells. */
+/**
+ * What the main thread is waiting for, in words that follow "it was"; undefined if it is running or
+ * this is unknown.
+ */
 export function callOf(pid: number): string | undefined {
   const [number = '', first = ''] = readOrEmpty(`/proc/${pid}/syscall`).trim().split(' ')
   if (!/^\d+$/.test(number)) return undefined
@@ -29,7 +38,7 @@ export function callOf(pid: number): string | undefined {
   const [doing] = calls.find(([, numbers]) => numbers.includes(Number(number))) ?? []
   const file = doing && fileOf(pid, Number(first))
   if (file !== undefined) return `${doing} ${file}`
-  // Whoever waits for a program does so by other calls, and in several steps.
+  // Waiting for a child process involves several other calls, so guess from the newest child.
   const child = readOrEmpty(`/proc/${pid}/task/${pid}/children`).trim().split(' ').at(-1)
   const name = child && readOrEmpty(`/proc/${child}/comm`).trim()
   return name ? `possibly waiting for ${name} (pid ${child})` : undefined
