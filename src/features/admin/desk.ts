@@ -1,4 +1,7 @@
-/** Answers the requests of admin clients over HTTP. Loaded when the first client comes. */
+/**
+ * The admin HTTP server: validates requests and routes them. Loaded only if an admin address is
+ * configured.
+ */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
@@ -8,18 +11,20 @@ import type { Preforker } from '../../parent/server/preforker.js'
 import type { Client } from './door.js'
 import { type Answer, type Asked, Refusal, type Resources } from './resource.js'
 
-/** The largest head of a request, in bytes. */
 const longestHead = 16_384
-/** The largest body. No resource needs one, but some clients send an empty form. */
+/** No route needs a body, but some clients send an empty form. */
 const longestBody = 4_096
 
-/** A client of the control socket may ask for everything, one at an address of the option `status` only looks. */
+/**
+ * An admin connection. Clients of the control socket may use every route; clients of a `status`
+ * address may only read.
+ */
 interface Served {
   readonly client: Client
   readonly status: ListenAddress | undefined
 }
 
-/** What there is to read, and what changes something. */
+/** The routes by HTTP method: GET reads, POST changes something. */
 type ByMethod = Readonly<Record<'GET' | 'POST', Resources>>
 
 export class Desk {
@@ -36,13 +41,16 @@ export class Desk {
     this.#http.on('request', (request, response) => this.#onRequest(request, response))
   }
 
-  /** Serves a client until it goes. `status`: the address at which it looks; undefined for the control socket. */
+  /**
+   * Serves a client until it disconnects. `status` is the address it connected to, or undefined for
+   * the control socket.
+   */
   serve(client: Client, status: ListenAddress | undefined): void {
     this.#clients.set(client.socket, { client, status })
     this.#http.emit('connection', client.socket)
   }
 
-  /** The server stops: each connection ends with its next answer. */
+  /** Called when the server stops: each connection closes after its next response. */
   end(): void {
     this.#isEnding = true
   }
@@ -77,13 +85,13 @@ export class Desk {
   ): Promise<void> {
     const { statusFull, statusHosts } = this.#server.options
     refuseBody(request, response)
-    // Browsers cannot ask at a Unix socket.
+    // Browsers cannot connect to a Unix socket, so it needs no Host check.
     if (status !== undefined && status.kind !== 'unix') {
       const own = status.kind === 'tcp' ? [status.host.toLowerCase()] : []
       refuseHost(request.headers.host, [...own, ...statusHosts])
     }
     refusePages(request)
-    // Taken as it is written: `/../stop` is no way to stop a server.
+    // The path is not normalized, so `/../stop` does not stop the server.
     const [path = '', ...rest] = (request.url ?? '').split('?')
     const { answering, number } = this.#find(request.method ?? '', path, status === undefined)
     const lastEventId = request.headers['last-event-id']
@@ -98,7 +106,7 @@ export class Desk {
     else this.#send(response, answer)
   }
 
-  /** To HEAD, Node.js sends the head alone. */
+  /** For a HEAD request, Node.js omits the body. */
   #send(response: ServerResponse, { status = 200, type, headers, body }: Answer): void {
     const text = typeof body === 'string' ? body : `${JSON.stringify(body)}\n`
     response.writeHead(status, {
@@ -130,22 +138,23 @@ export class Desk {
   }
 }
 
-/** No resource takes a body. A small one is ignored. */
+/** No route takes a body. A small one is discarded and a large one is rejected. */
 function refuseBody(request: IncomingMessage, response: ServerResponse): void {
   const { 'content-length': length = '0', 'transfer-encoding': coding } = request.headers
   if (coding === undefined && Number(length) <= longestBody) {
     request.resume()
     return
   }
-  // What is left of it would be taken for the next request.
+  // The unread rest of the body would be parsed as the next request.
   response.setHeader('Connection', 'close')
   response.once('finish', () => request.socket.destroySoon())
   throw new Refusal(413, `the request body must not exceed ${longestBody} bytes`)
 }
 
 /**
- * If somebody forwards the control socket to a port, any page in their browser could steer the server. Browsers say where
- * such a request comes from, and programs do not.
+ * CSRF protection. If someone forwards the control socket to a port, any page in their browser
+ * could administer the server. Browsers send an Origin header with such requests, and other clients
+ * do not.
  */
 function refusePages({ method, headers }: IncomingMessage): void {
   if (method === 'GET' || method === 'HEAD' || headers.origin === undefined) return
@@ -153,8 +162,9 @@ function refusePages({ method, headers }: IncomingMessage): void {
 }
 
 /**
- * A page of a stranger can make a browser ask us, under a name that leads to our address (DNS rebinding). Such a request is
- * for the stranger's name. Only clients that are no browsers leave the name out.
+ * DNS rebinding protection. An attacker's page can make a browser connect to us through a name that
+ * resolves to our address, but the Host header then has the attacker's name. Only non-browser
+ * clients omit Host.
  */
 function refuseHost(host: string | undefined, names: readonly string[]): void {
   if (host === undefined) return

@@ -1,4 +1,4 @@
-/** Lets clients in at one address of the admin interface, a few at a time. Each such address has one. */
+/** Accepts clients on one admin address, and limits how many are connected at a time. */
 
 import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
@@ -10,33 +10,35 @@ import { connectionEnds } from '../../system/sockets/connection-ends.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { Watch } from '../../system/watch.js'
 
-/** How many clients may be connected at once. More wait in the backlog. */
+/** Further clients wait in the backlog. */
 const mostClients = 16
-/** How long, in milliseconds, a client may take to send its request, or to take what it was sent. */
+/** How long a client may take to send its request or to read its response. */
 const patience = 10_000
-/** How long, in milliseconds, a client may be silent while others wait for its place. */
+/** How long a client may stay idle while others wait for a connection. */
 const shortPatience = 100
-/** How long, in milliseconds, no client is let in after accept has failed for lack of a resource. */
+/** How long to stop accepting after accept(2) has failed for lack of a resource. */
 const rest = 1_000
 
 /** A client of the admin interface. */
 export interface Client {
   readonly socket: Socket
-  /** Who it is, as the kernel says; undefined if it did not come through a Unix socket. */
+  /**
+   * The peer's credentials from the kernel; undefined unless it connected through a Unix socket.
+   */
   readonly pid: number | undefined
   readonly uid: number | undefined
-  /** Whether a request of the client is being answered. */
+  /** Whether a request from this client is being handled. */
   isServed: boolean
-  /** How many bytes it had taken at the last look, and when it last sent or took something. */
+  /** How many bytes the client had read at the last check, and when it last made progress. */
   taken: number
   movedAt: number
 }
 
-/** Clients of all addresses that got no answer, since the start. */
+/** Counts of admin clients that got no response, over all addresses since startup. */
 export interface ClientCounts {
-  /** They did not send or read, or made room for others while they said nothing. */
+  /** Clients that timed out, or were dropped while idle to make room for others. */
   dropped: number
-  /** They had no right to steer. */
+  /** Clients without permission to administer the server. */
   refused: number
 }
 
@@ -45,10 +47,11 @@ const refusal = '{"error":"only root and the owner of this server may control it
 export type Door = ReturnType<typeof openDoor>
 
 /**
- * Calls `enter` for each client that may enter: if `ownOnly`, only root and the user of this process.
+ * Calls `onClient` for each accepted client. With `ownerOnly`, only root and this process's user
+ * are admitted.
  *
- * Clients are accepted by our own calls, because Node.js has no public way to the descriptor, and so to the credentials, of
- * a client that it has accepted itself.
+ * We call accept(2) ourselves, because Node.js has no public API for the descriptor of a socket
+ * that it has accepted, and the peer's credentials are read from the descriptor.
  */
 export function openDoor(
   listener: Listener,
@@ -70,12 +73,14 @@ export function openDoor(
   }
   const drop = (client: Client) => {
     counts.dropped++
-    // Its place is free at once.
+    // Remove it now rather than on 'close', so that the next client can be accepted immediately.
     clients.delete(client)
     client.socket.destroy()
   }
 
-  /** Drops the client that has been silent for longest, if one waits for nothing and is not new. */
+  /**
+   * Drops the client that has been idle the longest, unless all are new or waiting for a response.
+   */
   const makeRoom = () => {
     const before = performance.now() - shortPatience
     const silent = [...clients].filter(({ isServed, movedAt }) => !isServed && movedAt <= before)
@@ -90,7 +95,7 @@ export function openDoor(
     const { uid, pid } = (ends === 'gone' ? undefined : ends.credentials) ?? {}
     if (ownOnly && uid !== 0 && uid !== process.geteuid?.()) {
       counts.refused++
-      // Not a byte of such a client is read.
+      // Nothing is read from an unauthorized client.
       const head = `HTTP/1.1 403 Forbidden\r\nContent-Type: application/json\r\nContent-Length: ${refusal.length}\r\nConnection: close\r\n\r\n`
       writeText(fd, head + refusal)
       shutdownWrite(fd)
@@ -101,7 +106,7 @@ export function openDoor(
     const movedAt = performance.now()
     const client: Client = { socket, pid, uid, isServed: false, taken: 0, movedAt }
     clients.add(client)
-    // Whatever goes wrong with a client ends its connection, and nothing else.
+    // A socket error only ends this client's connection.
     socket.on('error', () => {})
     socket.on('close', () => {
       clients.delete(client)
@@ -111,8 +116,8 @@ export function openDoor(
   }
 
   /**
-   * Lets in one client. The next one comes in the next turn of the event loop: between the two, the parent gives orders. An
-   * answer takes half a millisecond, and many may ask at the same time.
+   * Accepts one client per event loop turn, so that the parent can give orders in between. A
+   * response takes half a millisecond, and many clients may arrive at once.
    */
   const letIn = () => {
     if (clients.size >= mostClients && !makeRoom()) {
@@ -121,7 +126,7 @@ export function openDoor(
     }
     const fd = accept(listener.fd)
     if (fd >= 0) greet(fd)
-    // There are no descriptors left, for instance. The clients wait.
+    // For example EMFILE. Clients wait in the backlog meanwhile.
     else if (classOfAcceptError(errnoName(fd)) !== 'nothing') restFor(rest)
   }
 
@@ -135,23 +140,26 @@ export function openDoor(
   const watch = new Watch(listener.fd, letIn).unref()
   watch.start()
   return {
-    /** Drops clients that hold up others. Called once a second. */
+    /** Drops clients that have made no progress. Called once per second. */
     tidy() {
       const now = performance.now()
       for (const client of clients) {
         const { socket, isServed, taken } = client
         const unread = socket.writableLength
         client.taken = socket.bytesWritten - unread
-        // A reload takes its time, and an event may be long in coming.
+        // A client that waits for us is not stalled: a reload takes time, and events may be rare.
         if (client.taken > taken || (isServed && unread === 0)) client.movedAt = now
         if (now - client.movedAt > patience) drop(client)
       }
     },
-    /** Lets nobody in any more, and leaves the address to another process. */
+    /** Stops accepting and leaves the address to another process. */
     handOver: closeBy(() => close(listener.fd)),
-    /** Lets nobody in any more, and removes the address. */
+    /** Stops accepting and removes the address. */
     close: closeBy(() => closeListener(listener)),
-    /** Settles when all clients that are being answered have their answers. Then, or after so many milliseconds, drops everyone. */
+    /**
+     * Waits until pending responses are delivered or `timeoutMs` has passed, then closes all
+     * connections.
+     */
     async empty(milliseconds: number) {
       for (const client of clients) if (!client.isServed) client.socket.destroy()
       const closed = [...clients].map(

@@ -1,4 +1,7 @@
-/** Shows and steers a running server: `preforkd ctl`, the status page, metrics. Collects what these need while the server runs. */
+/**
+ * Monitors and administers a running server: `preforkd ctl`, the status page, metrics. Collects
+ * their data while the server runs.
+ */
 
 import { ListenError, reasonOf } from '../../errors.js'
 import { formatListenAddress, type ListenAddress } from '../../options/listen-address.js'
@@ -16,11 +19,10 @@ import { lookEvery } from './report/client-share.js'
 import { Collected } from './report/collected.js'
 import { Reports } from './report/report.js'
 
-/** How often, in milliseconds, a sample is taken. */
 const sampleEvery = 1_000
-/** How long, in milliseconds, clients may take to read their last answers when the server has stopped. */
+/** How long clients may take to read their last responses after the server has stopped. */
 const lastAnswers = 500
-/** How many clients may wait at an address. */
+/** The listen backlog of each admin address. */
 const backlog = 512
 
 attachToServers((server) => {
@@ -28,14 +30,14 @@ attachToServers((server) => {
   if (!(control ?? status ?? agent)) return undefined
   const collected = new Collected(server)
   const doors: Door[] = []
-  /** Listeners that have one address for all parents of a server. */
+  /** Listeners with a fixed address, which an upgrade hands over to the new parent. */
   const left: (KeyedListener & { readonly door: Door })[] = []
   let everySecond: NodeJS.Timeout | undefined
   let looking: NodeJS.Timeout | undefined
-  /** Undefined if nobody can ask. */
+  /** Undefined if neither `control` nor `status` is set. */
   let desk: Desk | undefined
 
-  /** Node's HTTP server takes memory and time. So it is loaded only if somebody can ask. */
+  /** Node's HTTP server costs memory and startup time, so it is loaded only if it is needed. */
   const makeDesk = async () => {
     const [{ Desk }, { showingResources }, { steeringResources }] = await Promise.all([
       import('./desk.js'),
@@ -50,10 +52,10 @@ attachToServers((server) => {
     return new Desk(server, resources)
   }
 
-  /** Lets clients in at an address of this option. */
+  /** Starts accepting clients on an address of the `control`, `status` or `agent` option. */
   const letIn = (what: 'control' | 'status' | 'agent', address: ListenAddress, at: Listener) => {
     const enter = (client: Client) => {
-      // A balancer asks without saying anything.
+      // HAProxy's agent-check only connects and reads; it sends no request.
       if (what === 'agent') client.socket.resume().end(agentLine(collected))
       else desk?.serve(client, what === 'status' ? address : undefined)
     }
@@ -62,7 +64,7 @@ attachToServers((server) => {
     return door
   }
 
-  /** Opens the control socket in the usual place. If that is impossible, the server does without. */
+  /** Opens the control socket at its default path. If that fails, the server runs without one. */
   const openUsual = async () => {
     try {
       const directory = makeControlDirectory()
@@ -80,7 +82,7 @@ attachToServers((server) => {
   return {
     left,
     async open(handover) {
-      /** Opens an address, or takes it from the parent before. */
+      /** Opens an address, or claims its listeners from the old parent. */
       const open = async (what: Parameters<typeof letIn>[0], address: ListenAddress) => {
         const key = `${what} ${formatListenAddress(address)}`
         const inherited = handover?.claim(key) ?? []
@@ -93,7 +95,7 @@ attachToServers((server) => {
       }
 
       try {
-        // Loaded now, or never: a deploy may remove these files while the server runs.
+        // Load it now, because a deploy may remove these files while the server runs.
         if (control !== undefined || status !== undefined) desk = await makeDesk()
         if (control === 'on') await openUsual()
         else if (control !== undefined) await open('control', controlAt(control))
@@ -114,7 +116,7 @@ attachToServers((server) => {
     ended(kid, end) {
       const { state, actions } = server.parent ?? {}
       const { slots = 0, stage } = state?.kids.get(kid) ?? {}
-      // A kid that is told to leave while it starts exits with 0, too.
+      // A kid that is told to drain while it starts also exits with 0.
       const mayExit = slots > 0 || stage === 'leaving'
       collected.crashes.note(kid, end, mayExit, actions?.processOf(kid)?.output)
     },

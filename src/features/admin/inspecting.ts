@@ -1,4 +1,7 @@
-/** The resources that look into a kid: its stack, and its inspector for a profile or a heap snapshot. Only the control socket has them. */
+/**
+ * The routes that inspect a kid: its stack, and its inspector for a CPU profile or a heap snapshot.
+ * Control socket only.
+ */
 
 import type { ServerResponse } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -7,13 +10,13 @@ import { Stacks } from '../stacks/in-parent.js'
 import type { Inspection } from '../stacks/inspection.js'
 import { type Answer, type Asked, oneOf, parentOf, Refusal, type Stream } from './resource.js'
 
-/** How long, in milliseconds, a kid may take to close its inspector. */
+/** How long a kid may take to close its inspector. */
 const closing = 2_000
 
-/** For how long, in milliseconds, somebody may look into a kid at a time. */
+/** The longest time for which a client may use a kid's inspector. */
 const longest = 3_600_000
 
-/** Interrupts a kid for a moment, and tells in which functions it is. */
+/** Pauses a kid briefly and returns its call stack. */
 export async function stackOf(server: Preforker, { number }: Asked): Promise<Answer> {
   const inspection = await inspectionOf(server, number)
   await inspection.examine()
@@ -23,8 +26,9 @@ export async function stackOf(server: Preforker, { number }: Asked): Promise<Ans
 }
 
 /**
- * Opens the inspector of a kid: ?for=profile, ?for=record, or ?for=heap, in which the kid gets no orders. The client gets the
- * address in a line of JSON, and keeps the inspector open by staying connected.
+ * Opens a kid's inspector for ?for=profile, ?for=record or ?for=heap. During a heap snapshot the
+ * kid gets no orders. The client receives the address as a line of JSON, and the inspector stays
+ * open until the client disconnects.
  */
 export async function lend(server: Preforker, { number, query }: Asked): Promise<Stream> {
   const isForHeap = oneOf(query, 'for', ['profile', 'record', 'heap']) === 'heap'
@@ -33,7 +37,7 @@ export async function lend(server: Preforker, { number, query }: Asked): Promise
     if (isForHeap) server.parent?.tell({ type: 'inspected', kid: number, on })
   }
   const stream = async (response: ServerResponse) => {
-    // The client may have gone meanwhile.
+    // The client may have disconnected meanwhile.
     if (response.destroyed) return
     const returned = new Promise((resolve) => response.once('close', resolve))
     const lent = inspection.use(async (client) => {
@@ -63,9 +67,9 @@ async function inspectionOf(server: Preforker, number: number): Promise<Inspecti
       `kid ${number} is not a Node.js process, or has a debugger attached (inspectKids)`,
     )
   }
-  // It hangs perhaps, and the parent looks into it too.
+  // The parent may be inspecting the kid itself, because it is blocked.
   await inspection.examining
-  // Whoever has looked before has its answer, but the kid may not have closed its inspector yet.
+  // The previous client has its response, but the kid may not have closed its inspector yet.
   for (const end = performance.now() + closing; inspection.isBusy && performance.now() < end; ) {
     await delay(10)
   }

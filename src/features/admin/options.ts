@@ -1,4 +1,4 @@
-/** Options for seeing and steering a server that runs. */
+/** Options for monitoring and administering a running server. */
 
 import { absolutePath } from '../../directory.js'
 import { UsageError } from '../../errors.js'
@@ -11,10 +11,10 @@ import {
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-/** The longest path of a Unix socket, in bytes. */
+/** The longest Unix socket path: sun_path without its NUL. */
 const longestPath = 107
 
-/** The path of the control socket; `on` for the usual place, which is not known before the start. */
+/** The control socket's path, or `on` for the default path, which is not known before startup. */
 const controlPlace: Kind<string, string | undefined> = {
   placeholder: 'FILE|on|off',
   hasOff: true,
@@ -33,7 +33,9 @@ const controlPlace: Kind<string, string | undefined> = {
   write: (value) => (value === 'on' ? value : JSON.stringify(value)),
 }
 
-/** Where to open sockets of our own: no handed-in ones, which are for the server. */
+/**
+ * An address that preforkd opens itself. Inherited sockets are reserved for the server's listeners.
+ */
 type OwnAddress = Exclude<ListenAddress, { kind: 'fd' | 'handed' }>
 
 /** An address, or `off`. */

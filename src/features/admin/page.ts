@@ -1,4 +1,4 @@
-/** The page for people, `GET /`. Read from its file when a server starts. */
+/** The HTML status page at `GET /`. It is read from disk when a server starts. */
 
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -6,7 +6,10 @@ import { join } from 'node:path'
 import { packageFolder } from '../../package.js'
 import type { Answer } from './resource.js'
 
-/** Reads the page. A browser runs only the script and the style that stand in the file, whatever else gets into the page. */
+/**
+ * Reads the page. Its Content-Security-Policy allows only the script and the style in the file,
+ * whatever gets injected.
+ */
 export function readPage(): Answer {
   const body = readFileSync(join(packageFolder(), 'src/features/admin/page.html'), 'utf8')
   const hashOf = (tag: string) => {
@@ -18,7 +21,7 @@ export function readPage(): Answer {
     `script-src ${hashOf('script')}`,
     `style-src ${hashOf('style')}`,
     "connect-src 'self'",
-    // A page of a stranger must not show this one as its own.
+    // Prevent other sites from framing the page.
     "frame-ancestors 'none'",
     "base-uri 'none'",
     "form-action 'none'",

@@ -1,4 +1,7 @@
-/** Where the control sockets of this user's servers are. The server opens its own there, and `preforkd ctl` looks there. */
+/**
+ * The directory of this user's control sockets. Servers create their sockets there, and `preforkd
+ * ctl` searches it.
+ */
 
 import { lstatSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,27 +10,27 @@ import { namesIn } from '../../system/processes/proc.js'
 import { statOf } from '../../system/processes/stat.js'
 import { occupant, unlinkIfSame } from '../../system/sockets/socket-file.js'
 
-/** The directory; undefined if the system has no place for the files of this user's processes. */
+/** Returns undefined if the user has no runtime directory (XDG_RUNTIME_DIR). */
 export function controlDirectory(): string | undefined {
   if (process.geteuid?.() === 0) return '/run/preforkd'
   const { XDG_RUNTIME_DIR: own } = process.env
   return own?.startsWith('/') ? join(own, 'preforkd') : undefined
 }
 
-/** The control socket of a process in that directory. */
+/** The path of a server's control socket in `directory`. */
 export function controlSocket(directory: string, pid: number): string {
   return join(directory, `${pid}.sock`)
 }
 
-/** The pids of the servers that have, or had, a control socket there. */
+/** The pids of all control sockets in `directory`, including stale ones. */
 export function pidsIn(directory: string): number[] {
-  // There is no such folder if no server of this user has run yet.
+  // The directory does not exist until this user has run a server.
   return namesIn(directory)
     .flatMap((name) => /^(\d{1,10})\.sock$/.exec(name)?.[1] ?? [])
     .map(Number)
 }
 
-/** Makes the directory, if it is missing. @throws ListenError if it cannot be used */
+/** Creates the directory if it is missing. @throws ListenError if it is unusable or unsafe */
 export function makeControlDirectory(): string {
   const directory = controlDirectory()
   if (directory === undefined) throw new ListenError('XDG_RUNTIME_DIR is not set')
@@ -37,7 +40,7 @@ export function makeControlDirectory(): string {
     const { code } = error as NodeJS.ErrnoException
     if (code !== 'EEXIST') throw new ListenError(`cannot create ${directory}: ${code}`)
   }
-  // Somebody else may have made it.
+  // Another user may have created it first.
   const stats = lstatSync(directory)
   if (!stats.isDirectory()) throw new ListenError(`${directory} is not a directory`)
   if (stats.uid !== process.geteuid?.()) {
@@ -47,12 +50,13 @@ export function makeControlDirectory(): string {
   return directory
 }
 
-/** How many sockets of dead servers are removed at a start. */
+/** The most stale sockets that one startup removes. */
 const mostSwept = 64
 
 /**
- * Removes sockets that killed servers have left. To find out whether a server listens, it must connect, and some servers would
- * end then (see lost-release.ts). So it leaves those alone whose process lives.
+ * Removes the sockets that killed servers left behind. Testing a socket requires connecting to it,
+ * which crashes some old servers (see removed-release.ts). So sockets whose process is alive are
+ * skipped.
  */
 export async function sweep(directory: string): Promise<void> {
   const dead = pidsIn(directory).filter((pid) => statOf(pid) === undefined)

@@ -1,4 +1,7 @@
-/** Which project a server or a command belongs to, so that a command in one never changes another. */
+/**
+ * Determines which project a server or a command belongs to, so that a command typed in one project
+ * never changes another's server.
+ */
 
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -6,11 +9,14 @@ import { dirname, join } from 'node:path'
 import { workingDirectory } from '../../directory.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 
-/** The root directory of a project. Servers report these, so the fields pass between releases. */
+/**
+ * A project's root directory. Servers report these fields to ctl, so they must stay compatible
+ * between releases.
+ */
 export interface Project {
-  /** As the user has named it, perhaps through a symlink to a release. */
+  /** The path as the user typed it, possibly through a symlink to a release. */
   readonly path: string
-  /** Without symlinks. */
+  /** The path with symlinks resolved. */
   readonly realPath: string
   /** The `name` in its package.json; empty if there is none. */
   readonly packageName: string
@@ -21,7 +27,10 @@ const configurationFiles = ['mjs', 'js', 'json', 'cjs', 'mts', 'ts'].map(
   (extension) => `preforkd.config.${extension}`,
 )
 
-/** The nearest directory at or above this one with a configuration file or a package.json. */
+/**
+ * Finds the nearest directory at or above `directory` that has a configuration file or a
+ * package.json.
+ */
 export function findProject(directory: string): Project | undefined {
   for (let path = directory; ; path = dirname(path)) {
     const hasPackage = !isShared(path) && existsSync(join(path, 'package.json'))
@@ -39,13 +48,15 @@ export function projectsOf({ options, service }: Preforker): Project[] {
   const projects = [workingDirectory(), options.chdir, ...files].flatMap((path) => {
     if (path === undefined) return []
     const directory = files.includes(path) ? dirname(path) : path
-    // The program may be given as its directory, so the search begins at the path itself.
+    // The program's path may be a directory, so the search starts at the path itself.
     return findProject(path) ?? (isShared(directory) ? [] : projectAt(directory))
   })
   return [...new Map(projects.map((project) => [project.path, project])).values()]
 }
 
-/** Whether a server with these projects is known to belong to another project than `own`. Pure. */
+/**
+ * Whether a server with these projects is known to belong to a different project than `own`. Pure.
+ */
 export function isOtherProject(own: Project, ofServer: readonly Project[]): boolean {
   return ofServer.length > 0 && !ofServer.some((project) => isSameProject(own, project))
 }
@@ -54,36 +65,40 @@ function isSameProject(own: Project, other: Project): boolean {
   const somePaths = (test: (own: string, other: string) => boolean): boolean =>
     [own.path, own.realPath].some((path) => test(path, other.path) || test(path, other.realPath))
   if (somePaths((one, two) => one === two)) return true
-  // An equal name proves nothing by itself: many packages are called "backend" or "app".
+  // The same name alone proves nothing: many packages are called "backend" or "app".
   const areNamed = own.packageName !== '' && other.packageName !== ''
   const hasSameName = areNamed && own.packageName === other.packageName
   const hasOtherName = areNamed && !hasSameName
-  // A monorepo contains its apps, and an app its build output.
+  // A monorepo contains its apps, and an app contains its build output.
   const mayContain = hasSameName || !(own.hasConfiguration && other.hasConfiguration)
   if (mayContain && somePaths((outer, inner) => inner.startsWith(`${outer}/`))) return true
   const pattern = hasSameName ? releasePartOfNamesake : releasePart
   const areReleases = somePaths((one, two) => {
     const [ownPath, otherPath] = [one.replace(pattern, '/*'), two.replace(pattern, '/*')]
     if (ownPath === otherPath || (mayContain && otherPath.startsWith(`${ownPath}/`))) return true
-    // The command may be typed in the build output, which has a copy of the package.json.
+    // The command may be run in the build output, which has a copy of package.json.
     return hasSameName && ownPath.startsWith(`${otherPath}/`)
   })
-  // In the usual layout a new release may rename its package. Elsewhere two names are two apps.
+  // Under releases/, a new release may rename its package. Elsewhere, different names mean
+  // different apps.
   if (areReleases && (!hasOtherName || own.realPath.includes('/releases/'))) return true
   return !hasOtherName && (isBesideLinkTarget(own, other) || isBesideLinkTarget(other, own))
 }
 
-/** What changes in a path from one release to the next. */
+/** Patterns for the part of a path that changes from one release to the next. */
 const releaseNames = [
   // Capistrano's layout: /srv/shop/releases/NAME, with the symlink /srv/shop/current.
   '/releases/[^/]+|/current',
-  // /srv/shop/v2, /srv/shop/20240131, or a commit.
+  // /srv/shop/v2, /srv/shop/20240131, or a commit hash.
   String.raw`/(v|r|rel|release)?[-_]?\d[\d._T-]*|/[\da-f]{7,40}`,
   // /srv/shop-1.2.3, /srv/shop-20240131
   String.raw`[-_](v\d+|v?\d+\.[\d.]+|\d{6}[\d_T-]*)`,
 ]
 
-/** These may also name different apps, so they count only if the package names are equal. */
+/**
+ * These patterns may also distinguish different apps, so they apply only if the package names
+ * match.
+ */
 const likelyReleaseNames = [
   '[-_/](blue|green)',
   String.raw`[-_/](build|deploy|release)[-_]?\d[\d._T-]*`,
@@ -98,7 +113,10 @@ function endOfDirectoryName(patterns: readonly string[]): RegExp {
   return new RegExp(`(?:${patterns.join('|')})(?=/|$)`, 'g')
 }
 
-/** With the symlink /srv/shop/live to /srv/shop/blue, /srv/shop/green is another release. */
+/**
+ * If /srv/shop/live links to /srv/shop/blue, then /srv/shop/green is another release of the same
+ * project.
+ */
 function isBesideLinkTarget({ realPath }: Project, linked: Project): boolean {
   const releases = dirname(linked.realPath)
   const isLink = linked.path !== linked.realPath
@@ -119,12 +137,12 @@ function hasConfiguration(directory: string): boolean {
   return configurationFiles.some((name) => existsSync(join(directory, name)))
 }
 
-/** Services and cron jobs run in these directories, whatever project they belong to. */
+/** Services and cron jobs of any project run in / or in the home directory. */
 function isShared(directory: string): boolean {
   try {
     return directory === '/' || directory === homedir()
   } catch {
-    // A user without an entry in /etc/passwd and without HOME.
+    // homedir() throws for a user without HOME and without an entry in /etc/passwd.
     return false
   }
 }

@@ -1,4 +1,7 @@
-/** What a server of the first release finds in place of its own admin interface, if this release was installed over it. */
+/**
+ * A stub that a running server of the first release loads as its admin interface after this release
+ * was installed over it. The exported names are the ones that it imports.
+ */
 
 import type { Socket } from 'node:net'
 
@@ -14,10 +17,13 @@ const head = [
   'Connection: close',
 ]
 
-/** Such a server loads this only when somebody asks it something, and would die without it. All get the same answer. */
+/**
+ * Such a server imports this when the first admin client connects, and would crash without it.
+ * Every request gets a 503.
+ */
 export class Desk {
   serve({ socket }: { socket: Socket }): void {
-    // Once there is a request: a client may only want to know whether somebody is there.
+    // Wait for a request, because a client may only be probing whether the socket is alive.
     socket.once('data', () => socket.end(`${head.join('\r\n')}\r\n\r\n${body}`))
   }
 

@@ -1,4 +1,4 @@
-/** The resources that show something. docs/steering.md says what each is for. */
+/** The read-only (GET) admin routes. docs/steering.md describes each one. */
 
 import { MetricsOfKids } from '../metrics/in-parent.js'
 import { Timings } from '../timings/in-parent.js'
@@ -18,14 +18,13 @@ import { type Asked, gone, Refusal, type Resources } from './resource.js'
 
 const plain = 'text/plain; charset=utf-8'
 
-/** Makes the resources. */
 export function showingResources(collected: Collected, reports: Reports): Resources {
   const { server, samples, feed } = collected
-  /** An answer that is the same for all who ask in the same moment, and may know as much. */
+  /** Creates a route whose response is cached for all clients with the same trust level. */
   const shared =
     (make: (report: ServerReport, full: boolean) => object) =>
     async ({ path, full }: Asked) => {
-      // A kid that hangs is never called idle.
+      // Ping the kids first, so that a blocked kid is never reported as idle.
       await server.parent?.rollCall()
       const write = (report: ServerReport) => `${JSON.stringify(make(report, full))}\n`
       return { body: reports.textOf(`${path} ${full}`, write) }
@@ -61,7 +60,7 @@ export function showingResources(collected: Collected, reports: Reports): Resour
     },
     // ?kind=gone,kill&kid=3
     '/events': (asked) => feed.subscribe(asked),
-    // One a second for the last 10 minutes, or ?per=minute for a day; ?after=MILLISECONDS.
+    // One sample per second for the last 10 minutes, or ?per=minute for a day; ?after=MILLISECONDS.
     '/samples': ({ query }) => ({
       body: samples.since(Number(query.get('after')), query.get('per')),
     }),
@@ -72,16 +71,16 @@ export function showingResources(collected: Collected, reports: Reports): Resour
       )
       return { type: metricsType, body: body + ofKids }
     },
-    // ?full for each kid, ?json
+    // ?full lists each kid; ?json returns JSON.
     '/fpm': ({ query, full }) => {
       const { peaks } = samples
       const status = fpmStatus(reports.now(), server.options, peaks, full && query.has('full'))
       return query.has('json') ? { body: fpmJson(status) } : { type: plain, body: fpmText(status) }
     },
     '/server-status': () => ({ type: plain, body: apacheStatus(reports.now()) }),
-    // Answers while the parent lives.
+    // Liveness: succeeds as long as the parent is alive.
     '/healthz': () => ({ type: plain, body: 'ok\n' }),
-    // Whether the server should get connections, and why not.
+    // Readiness: whether the server should get connections, and if not, why.
     '/readyz': () => {
       const why = collected.whyUnready()
       if (why === undefined) return { type: plain, body: 'ready\n' }

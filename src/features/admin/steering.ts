@@ -1,4 +1,7 @@
-/** The resources that change something: reload, stop, kids more or less. Only the control socket has them. docs/steering.md says what each does. */
+/**
+ * The admin routes that change something (POST), such as reload, stop and resize. Control socket
+ * only. docs/steering.md describes each one.
+ */
 
 import { setImmediate } from 'node:timers/promises'
 import { isFrozen } from '../../core/pool/freeze.js'
@@ -18,18 +21,18 @@ import {
   type Stream,
 } from './resource.js'
 
-/** The signals that may be sent to a kid. docs/operating.md says what they do. */
+/** The signals that may be sent to a kid. See docs/operating.md for their effects. */
 const signals = ['HUP', 'QUIT', 'ABRT', 'USR1', 'USR2', 'TERM', 'CONT', 'STOP'] as const
 
-/** What is done for a request. If there is nothing more to say, the answer is that it is done. */
+/** A POST handler. If it returns nothing, the response is `{ ok: true }`. */
 type Act = (asked: Asked) => void | Answer | Promise<void> | Promise<Answer | Stream>
 
-/** Makes the resources. `changed` is called after each request. */
+/** `onChange` is called after each request. */
 export function steeringResources(server: Preforker, changed: () => void): Resources {
-  // A service reads the options again, and tells the service manager.
+  // Prefer the service, which rereads the options and notifies the service manager.
   const steered = () => server.service ?? server
   const acts: Readonly<Record<string, Act>> = {
-    // ?force=yes or ?canary=10m. Answers when the new kids have taken over.
+    // ?force=yes or ?canary=10m. Responds when the new kids have taken over.
     '/reload': async ({ query }) => {
       const mode = reloadModeOf(query)
       await made(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
@@ -39,7 +42,7 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
     },
     '/promote': () => made(() => server.promote()),
     '/rollback': async () => ({ body: { ok: true, ...(await made(() => steered().rollback())) } }),
-    // ?graceful=no drops all connections. Answers when the server has stopped.
+    // ?graceful=no drops all connections. Responds when the server has stopped.
     '/stop': async ({ query }) => {
       const graceful = oneOf(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
       const stopped = new Promise<void>((resolve) => server.once('stop', resolve))
@@ -48,7 +51,7 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
         .catch(() => {})
       await stopped
     },
-    // Answers when the new parent is up.
+    // Responds when the new parent is up.
     '/upgrade': () => {
       const { service } = server
       if (service === undefined) throw new Refusal(409, 'only a service can be upgraded')
@@ -100,7 +103,7 @@ export function steeringResources(server: Preforker, changed: () => void): Resou
       return { body: { ok: true, shed: await shedAll(server, Number(listener)) } }
     },
   }
-  /** Logs who has asked for what, and does it. */
+  /** Wraps a handler to log each request with the client's pid and uid. */
   const logged = (act: Act) => async (asked: Asked) => {
     const { pid, uid } = asked.client
     const query = String(asked.query).slice(0, 80)
@@ -126,7 +129,7 @@ function reloadModeOf(query: URLSearchParams): ReloadMode {
   return mode
 }
 
-/** Closes as many connections as wait now. Those that come meanwhile may wait. */
+/** Sheds as many connections as are waiting now. Connections that arrive meanwhile are kept. */
 async function shedAll(server: Preforker, listener: number): Promise<number> {
   const { parent } = server
   const waiting = parent?.depths()[listener] ?? 0
@@ -145,7 +148,7 @@ function refuseUnless(server: Preforker, phase: 'running' | 'parked'): void {
   if (now !== phase) throw new Refusal(409, `the server is not ${phase}, but ${now}`)
 }
 
-/** Waits for a change. If it fails, the client gets the reason. */
+/** Awaits an operation, and turns its failure into a 409 with the reason. */
 async function made<T>(change: () => Promise<T>): Promise<T> {
   try {
     return await change()

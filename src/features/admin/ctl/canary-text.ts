@@ -1,9 +1,9 @@
-/** A canary in words, for `status`, `top` and `reload`. Pure. */
+/** Formats a canary for `status`, `top` and `reload`. Pure. */
 
 import type { CanaryReport, ReleaseReport } from '../report/canary.js'
 import { age, type Column, size, table, time } from './ctl-tables.js'
 
-/** What is being tried, and for how much longer. */
+/** One line with the generation under test and its remaining time. */
 export function canaryHeadline(canary: CanaryReport, now: number): string {
   const { since, durationMs } = canary
   const who = `generation ${canary.new.generation}`
@@ -12,13 +12,13 @@ export function canaryHeadline(canary: CanaryReport, now: number): string {
   return `${who} has run for ${age(now - since)}, ${age(since + durationMs - now)} left`
 }
 
-/** Both releases in one line. */
+/** Compares the failures of both releases in one line. */
 export function comparisonText({ new: fresh, old }: CanaryReport): string {
   const failed = ({ errors, requests }: ReleaseReport) => `${errors} of ${requests}`
   return `${failed(fresh)} requests failed (old release: ${failed(old)})`
 }
 
-/** Both releases side by side: a line of titles, and a line for each. */
+/** Compares both releases as a table: a header line and one line per release. */
 export function comparisonLines(canary: CanaryReport): string[] {
   const right = true
   const took = (value: number | null) => (value === null ? '-' : time(value))

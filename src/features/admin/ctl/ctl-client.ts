@@ -1,4 +1,6 @@
-/** Talks to the control socket of a running server, for `preforkd ctl`, `top` and `list`. */
+/**
+ * The HTTP client for a running server's control socket, used by `preforkd ctl`, `top` and `list`.
+ */
 
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
@@ -6,57 +8,63 @@ import { text } from 'node:stream/consumers'
 import { PreforkdError, reasonOf, UsageError } from '../../../errors.js'
 import type { EventReport } from './ctl-reports.js'
 
-/** Exit codes of `preforkd ctl`. 3 is what init scripts say of a service that does not run. */
+/** Exit codes of `preforkd ctl`. LSB init scripts also use 3 for a service that is not running. */
 export const ctlCodes = { done: 0, refused: 1, usage: 2, noServer: 3 } as const
 
-/** No server runs there, or it does not answer. */
+/** No server is running at the socket, or it does not respond. */
 export class NoServerError extends PreforkdError {
   readonly exitCode = ctlCodes.noServer
 }
 
-/** A server runs there, but it does not answer: its machine is busy, or it hangs. */
+/** The server is running but does not respond: its machine is busy, or the parent is blocked. */
 export class SlowServerError extends NoServerError {}
 
-/** The server did not do what it was asked. The sentence is its own. */
+/** The server rejected the request. The message comes from the server. */
 export class RefusedError extends PreforkdError {
   readonly exitCode = ctlCodes.refused
 }
 
-/** How long, in milliseconds, a server may take to answer. On a busy machine, or after a pause, it needs some seconds. */
+/**
+ * How long a server may take to respond. On a busy machine, or after a pause, it needs a few
+ * seconds.
+ */
 const usualPatience = 10_000
 
-/** The control socket of one server. */
+/** A client for one server's control socket. */
 export class Control {
   readonly path: string
-  /** If set, nothing is changed at this server: every POST throws it instead. */
+  /** If set, the client is read-only: every POST throws this error instead. */
   refusal: PreforkdError | undefined
   readonly #patience: number
 
-  /** `patience` in milliseconds is how long the server may take to answer a question. */
+  /** `timeoutMs` is how long the server may take to respond. */
   constructor(path: string, patience = usualPatience) {
     this.path = path
     this.#patience = patience
   }
 
-  /** Asks for a resource. @throws NoServerError, RefusedError */
+  /** Sends a GET and parses the JSON response. @throws NoServerError, RefusedError */
   async get<Answer>(resource: string): Promise<Answer> {
     return (await this.#ask('GET', resource, AbortSignal.timeout(this.#patience))) as Answer
   }
 
-  /** Has something done. If that `takesTime`, the server may take as long as it needs. @throws NoServerError, RefusedError */
+  /** Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError, RefusedError */
   async post<Answer extends object>(resource: string, takesTime = false): Promise<Answer> {
-    // A server that hangs is found out before the wait begins.
+    // Detect an unresponsive server before waiting without a timeout.
     if (takesTime) await this.get('/status')
     const signal = takesTime ? undefined : AbortSignal.timeout(this.#patience)
     return (await this.#ask('POST', resource, signal)) as Answer
   }
 
-  /** Has something done that takes as long as it needs. `signal` ends only the wait. */
+  /** Sends a POST without a timeout. `signal` aborts the wait, not the operation. */
   postAndWait(resource: string, signal?: AbortSignal): Promise<object> {
     return this.#ask('POST', resource, signal)
   }
 
-  /** Has something opened, and lets `act` use it at its address. The server closes it when this client goes. @throws NoServerError, RefusedError */
+  /**
+   * Has the server open an endpoint, and calls `use` with its address. The server closes the
+   * endpoint when this client disconnects. @throws NoServerError, RefusedError
+   */
   async borrow(resource: string, act: (address: string) => Promise<void>): Promise<void> {
     const response = await this.#open('POST', resource)
     response.on('error', () => {})
@@ -68,7 +76,9 @@ export class Control {
     }
   }
 
-  /** Calls `hear` for each event. Settles when the server has ended. `signal` ends it earlier. */
+  /**
+   * Calls `onEvent` for each server-sent event. Resolves when the server exits or `signal` aborts.
+   */
   async events(query: string, hear: (event: EventReport) => void, signal?: AbortSignal) {
     const response = await this.#open('GET', `/events${query}`, signal)
     let rest = ''
@@ -82,7 +92,7 @@ export class Control {
         }
       }
     } catch (error) {
-      // A server that was killed says no goodbye.
+      // A killed server resets the connection.
       const { code, name } = error as NodeJS.ErrnoException
       if (code !== 'ECONNRESET' && name !== 'AbortError') throw error
     }
@@ -97,7 +107,7 @@ export class Control {
     }
   }
 
-  /** Asks, and settles when the answer begins. */
+  /** Sends a request and resolves when the response headers arrive. */
   async #open(method: string, path: string, signal?: AbortSignal): Promise<IncomingMessage> {
     if (method === 'POST' && this.refusal !== undefined) throw this.refusal
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -112,7 +122,8 @@ export class Control {
     })
     if (response.statusCode === 200) return response
     const refused = refusal(await text(response))
-    // Answers of servers only ever get more, so no number is needed for this.
+    // Routes are only ever added, so an unknown route means an older server and no version number
+    // is needed.
     if (refused.message !== `there is no ${path.split('?', 1)}`) throw refused
     throw new RefusedError(
       `the server at ${this.path} runs a different preforkd version, which does not support this command`,
@@ -132,7 +143,7 @@ export class Control {
 
 const ofAnotherUser = (path: string) => new UsageError(`${path} belongs to another user`)
 
-/** Why nobody can be asked at a path, by the name of the errno. */
+/** The error to throw for each connect errno. */
 const failures: Readonly<Record<string, (path: string) => PreforkdError>> = {
   ENOENT: (path) => new NoServerError(`no server is listening on the control socket ${path}`),
   ECONNREFUSED: (path) => new NoServerError(`the server that created ${path} is no longer running`),

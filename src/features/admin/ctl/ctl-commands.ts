@@ -1,4 +1,6 @@
-/** Does what the commands of `preforkd ctl` say. The prompt has the same. */
+/**
+ * Implements the commands of `preforkd ctl`, for both the command line and the interactive prompt.
+ */
 
 import { UsageError } from '../../../errors.js'
 import type { RollbackResult } from '../../../parent/server/reloads.js'
@@ -22,24 +24,24 @@ import {
 import { table } from './ctl-tables.js'
 import { type CommandName, usages } from './ctl-usage.js'
 
-/** What a command works with. */
+/** The inputs of one ctl command. */
 export interface Job {
   readonly control: Control
-  /** The words after the command. */
+  /** The arguments after the command name. */
   readonly args: readonly string[]
-  /** Whether to write what the server answers, for programs. */
+  /** Whether to print the server's response as JSON. */
   readonly json: boolean
-  /** For how long a command looks, as it was written. */
+  /** The raw value of --seconds, for `profile` and `record`. */
   readonly seconds?: string
   /** The flags of `reload`. */
   readonly force?: boolean | undefined
   readonly canary?: string | undefined
-  /** Ends a command that goes on for ever. */
+  /** Aborts a command that runs indefinitely, such as `events`. */
   readonly signal?: AbortSignal
   write(text: string): void
 }
 
-/** Where to ask. In a path alone, `N` stands for the first word, the number of a kid. */
+/** A route. In a string, `N` is replaced by the first argument, a kid's number. */
 type Path = string | ((job: Job) => string)
 
 function pathFor(job: Job, path: Path): string {
@@ -47,7 +49,7 @@ function pathFor(job: Job, path: Path): string {
   return path.includes('N') ? path.replace('N', numberIn(job)) : path
 }
 
-/** Shows a resource: as it is, or in the words of `text`. */
+/** Creates a command that GETs a route and prints it as JSON or formatted by `format`. */
 function shows<Answer>(path: Path, text: (answer: Answer) => string) {
   return async (job: Job) => {
     const answer = await job.control.get<Answer>(pathFor(job, path))
@@ -55,7 +57,9 @@ function shows<Answer>(path: Path, text: (answer: Answer) => string) {
   }
 }
 
-/** Has something done, and says so: in the same words each time, or by what came of it. */
+/**
+ * Creates a command that POSTs to a route and prints a fixed message or one made from the response.
+ */
 function does<Answer extends object>(
   path: Path,
   said: string | ((answer: Answer) => string),
@@ -100,7 +104,7 @@ const runs: Readonly<Record<CommandName, (job: Job) => Promise<void>>> = {
     await browse(url)
   },
   events: ({ control, args, json, signal, write }) => {
-    // Those of the past come first.
+    // after=0 replays the retained events first.
     const kinds = args.length === 0 ? '' : `&kind=${args.map(encodeURIComponent).join(',')}`
     const hear = (event: EventReport) =>
       write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
@@ -132,7 +136,7 @@ function onlyWord({ args }: Job, allowed: string): boolean {
 export async function runNamed(name: string, job: Job): Promise<void> {
   checkCommand(name, job.args)
   if (job.json || changesNothing.has(name)) return runs[name](job)
-  // Asked first, because afterwards the server may be gone.
+  // Describe the server first, because the command may stop it.
   let suffix = ` (${await describeServer(job.control, name)})`
   const write = (text: string): void => {
     job.write(text.replace(/$/m, () => suffix))
@@ -141,7 +145,7 @@ export async function runNamed(name: string, job: Job): Promise<void> {
   await runs[name]({ ...job, write })
 }
 
-/** Every other command names the server that it has changed, at the end of its first line. */
+/** All other commands append the server that they changed to their first output line. */
 const changesNothing: ReadonlySet<CommandName> = new Set([
   'status',
   'kids',
@@ -163,13 +167,13 @@ async function describeServer(control: Control, command: CommandName): Promise<s
     const process = `${command === 'upgrade' ? 'old pid' : 'pid'} ${pid}`
     return name || url ? `server ${name || url}, ${process}` : `server with ${process}`
   } catch (error) {
-    // A server that cannot report may still obey.
+    // A server that cannot report its status may still accept the command.
     if (error instanceof RefusedError) return `server at ${control.path}`
     throw error
   }
 }
 
-/** Throws UsageError if there is no such command, or if it takes fewer words. */
+/** Throws UsageError for an unknown command or too many arguments. */
 export function checkCommand(name: string, args: readonly string[]): asserts name is CommandName {
   if (!Object.hasOwn(usages, name)) {
     throw new UsageError(`ctl has no command ${JSON.stringify(name)}: see preforkd ctl --help`)

@@ -1,4 +1,4 @@
-/** Finds the servers that run, and the one that is meant. For `preforkd ctl`, `top` and `list`. */
+/** Discovers running servers and selects the target of `preforkd ctl`, `top` and `list`. */
 
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,24 +13,24 @@ import { Control, NoServerError, RefusedError, SlowServerError } from './ctl-cli
 import type { Steering } from './ctl-usage.js'
 import { endsIfAsked, ownerThatEnds } from './lost-release.js'
 
-/** A server that runs. */
+/** A running server that responded with its status. */
 export interface Found {
   readonly control: Control
   readonly report: ServerReport
 }
 
-/** A server that runs and does not say how it is. */
+/** A running server whose status could not be read. */
 export interface Silent {
   readonly pid: number
   readonly why: PreforkdError
 }
 
-/** Which server is meant. */
+/** The flags that select a server. */
 export type Which = Pick<Steering, 'pid' | 'name' | 'control'>
 
 /**
- * Finds the servers that this user may see: all, or those with this pid or name. `patience`: how long each may take to answer,
- * in milliseconds.
+ * Finds the servers that this user may see, optionally filtered by pid or name. `timeoutMs` is how
+ * long each may take to respond.
  */
 export async function findServers({ pid, name }: Which = {}, patience?: number) {
   const asked = directories().flatMap((directory) =>
@@ -49,7 +49,7 @@ export async function findServers({ pid, name }: Which = {}, patience?: number) 
   }
 }
 
-/** Undefined if the server has ended and left its socket. */
+/** Returns undefined if the server has exited and left a stale socket. */
 async function ask(pid: number, control: Control): Promise<Found | Silent | undefined> {
   if (endsIfAsked(pid)) return { pid, why: lostRelease(pid) }
   try {
@@ -70,14 +70,17 @@ function lostRelease(pid: number): RefusedError {
   )
 }
 
-/** A server shows its name as the title of its process. The end may be cut off, and programs that embed preforkd have no title. */
+/**
+ * Prefilters by process title. The title may be truncated, and programs that embed preforkd do not
+ * set one.
+ */
 function mayHaveName(pid: number, name: string): boolean {
   const [shown = ''] = readOrEmpty(`/proc/${pid}/cmdline`).split('\0', 1)
   const title = Buffer.from(`${titleOf(name)}: parent`).toString('latin1')
   return !shown.startsWith('preforkd') || title.startsWith(shown.trimEnd())
 }
 
-/** Root sees the servers of all users. */
+/** The control socket directories to search. Root sees the servers of all users. */
 function directories(): string[] {
   const own = controlDirectory()
   const users = '/run/user'
@@ -89,8 +92,8 @@ function directories(): string[] {
 }
 
 /**
- * The servers of one configuration file, if no others run: one process has started them all. Empty if there are others, or only
- * one.
+ * Returns all running servers if one supervisor started them from one configuration file. Empty if
+ * other servers run too, or if there is only one.
  */
 export async function serversOfFile(): Promise<readonly Found[]> {
   const { found, silent } = await findServers()
@@ -101,8 +104,8 @@ export async function serversOfFile(): Promise<readonly Found[]> {
 }
 
 /**
- * For a server that the user has not named. If it belongs to another project than the working
- * directory does, commands may still look at it, but not change it.
+ * Guards a server that the user did not select explicitly. If it belongs to a different project
+ * than the working directory, its client becomes read-only.
  */
 function protectIfForeign(found: Found): Found {
   const directory = workingDirectory()
@@ -117,7 +120,7 @@ function protectIfForeign(found: Found): Found {
   return found
 }
 
-/** The process of several servers that has started this one; undefined if there is none. */
+/** The pid of the multi-server supervisor that started this process, if any. */
 function starterOf(pid: number): string | undefined {
   const [, starter = ''] = /^PPid:\s*(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`)) ?? []
   return /^preforkd: \d+ servers/.test(readOrEmpty(`/proc/${starter}/cmdline`))
@@ -126,8 +129,9 @@ function starterOf(pid: number): string | undefined {
 }
 
 /**
- * The server that is meant: by its socket, by its pid or name, or the only one of this user. A parent that has handed over
- * to another one does not count, unless its pid is given. One that is silent counts: it may be the one that is meant.
+ * Selects the target server by socket, pid or name, or else this user's only server. A parent that
+ * has handed over to a new one is ignored unless its pid is given. An unresponsive server counts,
+ * because it may be the intended one.
  * @throws NoServerError, RefusedError, UsageError
  */
 export async function chooseServer(which: Which, patience?: number): Promise<Control> {

@@ -1,4 +1,4 @@
-/** The flags of `preforkd ctl`, `preforkd top` and `preforkd list`, for commander. */
+/** The commander definitions of `preforkd ctl`, `preforkd top` and `preforkd list`. */
 
 import { Command, type HelpContext } from 'commander'
 import { UsageError } from '../../../errors.js'
@@ -56,7 +56,7 @@ function steeringCommands(run: Parameters<Subcommand['create']>[0]): Command[] {
       .description(description)
       .usage(usage)
       .helpOption('--help', 'Print this help.')
-      // One kid less is written as -1.
+      // `resize -1` looks like an unknown option.
       .allowUnknownOption()
       .allowExcessArguments()
       .action((flags: Omit<Steering, 'tool' | 'args'>, { args }: Command) => {

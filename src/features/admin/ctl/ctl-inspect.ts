@@ -1,19 +1,22 @@
-/** `preforkd ctl profile` and `heap`: fetch from the inspector of a kid what the DevTools of Chrome open. */
+/**
+ * `preforkd ctl profile` and `heap`: fetch a CPU profile or a heap snapshot from a kid's inspector,
+ * for Chrome DevTools.
+ */
 
 import { setTimeout } from 'node:timers/promises'
 import { UsageError } from '../../../errors.js'
 import { InspectorClient, parsed } from '../../stacks/inspector-client.js'
 import { type Control, RefusedError } from './ctl-client.js'
 
-/** The longest message, in bytes. A profile is a single one. */
+/** A whole CPU profile arrives as one inspector message. */
 const mostBytes = 500_000_000
 
 export type Write = (text: string) => void
 
-/** What somebody looks for in a kid, and a file for it. */
+/** The suggested file name for each kind of capture. */
 const files = { profile: 'x.cpuprofile', heap: 'x.heapsnapshot', record: 'x.load' } as const
 
-/** Throws UsageError if a person would see what is for a file. */
+/** Throws UsageError if stdout is a terminal, because this output is meant for a file. */
 export function mustHaveFile(what: keyof typeof files): void {
   if (!process.stdout.isTTY) return
   const reader =
@@ -25,7 +28,7 @@ export function mustHaveFile(what: keyof typeof files): void {
   )
 }
 
-/** Writes what a kid has computed within so many seconds. @throws UsageError, RefusedError */
+/** Profiles a kid's CPU for `seconds` and writes the result. @throws UsageError, RefusedError */
 export async function saveProfile(control: Control, kid: string, seconds: number, write: Write) {
   mustHaveFile('profile')
   await inspect(control, kid, 'profile', async (client) => {
@@ -37,7 +40,7 @@ export async function saveProfile(control: Control, kid: string, seconds: number
   })
 }
 
-/** Writes what is in the memory of a kid, piece by piece: it may be more than fits into this process. */
+/** Streams a kid's heap snapshot in chunks, because it may not fit into this process's memory. */
 export async function saveHeap(control: Control, kid: string, write: Write) {
   mustHaveFile('heap')
   await inspect(control, kid, 'heap', async (client) => {
@@ -49,7 +52,7 @@ export async function saveHeap(control: Control, kid: string, write: Write) {
   })
 }
 
-/** Lets `act` use the inspector of a kid. @throws UsageError, RefusedError */
+/** Calls `use` with a client for the kid's inspector. @throws UsageError, RefusedError */
 export async function inspect(
   control: Control,
   kid: string,

@@ -1,10 +1,15 @@
-/** `preforkd ctl open`: finds the status page of a server, and shows it in a browser if there is one. */
+/**
+ * `preforkd ctl open`: finds a server's status page and opens it in a browser, if one is available.
+ */
 
 import { parseListenAddress } from '../../../options/listen-address.js'
 import { startProcess } from '../../../system/processes/start-process.js'
 import { RefusedError } from './ctl-client.js'
 
-/** The address of the page, from the value of the option `status`. @throws RefusedError if browsers cannot get there */
+/**
+ * Derives the page's URL from the `status` option. @throws RefusedError if a browser cannot reach
+ * that address
+ */
 export function pageUrl(status: string): string {
   if (status === 'off') {
     throw new RefusedError(
@@ -22,7 +27,7 @@ export function pageUrl(status: string): string {
   return `http://${host.includes(':') ? `[${host}]` : host}:${port}/`
 }
 
-/** Shows the page. Does nothing where there is no screen, or no browser. */
+/** Opens the URL in the default browser. Does nothing without a display or a browser. */
 export async function browse(url: string): Promise<void> {
   const { platform, env } = process
   const hasScreen = platform === 'darwin' || env.DISPLAY || env.WAYLAND_DISPLAY

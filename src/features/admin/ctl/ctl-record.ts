@@ -1,25 +1,28 @@
-/** `preforkd ctl record`: writes what requests cost a running server, for `preforkd simulate --from`. */
+/**
+ * `preforkd ctl record`: records the cost of a running server's requests, for `preforkd simulate
+ * --from`.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import type { KidReport } from '../report/report.js'
 import { type Control, RefusedError } from './ctl-client.js'
 import { inspect, mustHaveFile, type Write } from './ctl-inspect.js'
 
-/** The first line of a file with a recorded load. */
+/** The first line of a load recording. */
 export const recordingOpens = 'preforkd-load 1'
 
-/** How often, in milliseconds, to look for new kids. */
+/** How often to poll for new kids. */
 const lookEvery = 1_000
-/** How much later than it should, in milliseconds, a kid may tell its last ones: perhaps it computes. */
+/** Extra time for a kid to deliver its last records, because its event loop may be blocked. */
 const patience = 2_000
 
-/** What a request was: when it came, its CPU time and how long it waited, in milliseconds. */
+/** One request: its arrival time, its CPU time and its waiting time, all in milliseconds. */
 type Cost = readonly [at: number, cpu: number, wait: number]
 
 /*
- * Runs in a kid, for so many milliseconds. Tells what it has seen in lines, and then an empty text. No one can say which
- * request the kid computes for, so those that are under way share its CPU time equally. `share` grows by what each of them
- * gets.
+ * The script that runs inside a kid for `durationMs`. It sends lines of records, and an empty
+ * string at the end. CPU time cannot be attributed to one request, so all requests in flight share
+ * it equally. `share` accumulates the CPU time per request.
  */
 const recorder = (name: string, milliseconds: number) => `((tell) => {
   const { subscribe, unsubscribe } = require('node:diagnostics_channel')
@@ -63,7 +66,9 @@ const recorder = (name: string, milliseconds: number) => `((tell) => {
   }, ${milliseconds}).unref()
 })(${name})`
 
-/** Writes the HTTP requests that all kids have served within so many seconds. @throws UsageError, RefusedError */
+/**
+ * Records the HTTP requests that all kids serve within `seconds`. @throws UsageError, RefusedError
+ */
 export async function saveLoad(control: Control, seconds: number, write: Write): Promise<void> {
   mustHaveFile('record')
   const end = performance.now() + 1_000 * seconds
@@ -72,7 +77,7 @@ export async function saveLoad(control: Control, seconds: number, write: Write):
   for (let left = 1_000 * seconds; left > 0; left = end - performance.now()) {
     for (const { number, state } of await control.get<KidReport[]>('/kids')) {
       if (state === 'pending' || kids.has(number)) continue
-      // A kid may end meanwhile, or be no program of Node.js.
+      // A kid may exit meanwhile, or may not be a Node.js program.
       const failure = record(control, number, left, costs).catch((error: unknown) => error)
       kids.set(number, failure)
     }
@@ -89,7 +94,7 @@ export async function saveLoad(control: Control, seconds: number, write: Write):
   for (const [at, cpu, wait] of costs) write(`${(at - first).toFixed(3)} ${cpu} ${wait}\n`)
 }
 
-/** Adds what a kid serves for so many milliseconds. */
+/** Records one kid for `durationMs` and appends its requests to `costs`. */
 async function record(control: Control, kid: number, milliseconds: number, costs: Cost[]) {
   const name = 'preforkdRecords'
   await inspect(control, `${kid}`, 'record', async (client) => {

@@ -1,4 +1,4 @@
-/** `preforkd reload`: asks for the reload, and shows the progress of a canary while it waits. */
+/** `preforkd reload`: requests a reload, and shows the canary's progress while it waits. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { validateReloadMode } from '../../../parent/server/reload-mode.js'
@@ -6,13 +6,13 @@ import type { ServerReport } from '../report/report.js'
 import { canaryHeadline, comparisonText } from './canary-text.js'
 import { type Control, RefusedError } from './ctl-client.js'
 
-/** What the command works with. */
+/** The inputs of the reload command. */
 export interface ReloadJob {
   readonly control: Control
   readonly json: boolean
   readonly force?: boolean | undefined
   readonly canary?: string | undefined
-  /** Ends the wait, but not the reload. */
+  /** Aborts the wait, but not the reload. */
   readonly signal?: AbortSignal
   write(text: string): void
 }
@@ -21,7 +21,7 @@ const hint =
   'preforkd promote completes it, preforkd rollback cancels it, Ctrl-C leaves it running\n'
 
 const pollIntervalMs = 500
-/** About this many lines show the progress, as far as the limits of their interval allow. */
+/** The target number of progress lines, subject to the minimum and maximum interval below. */
 const progressLines = 30
 const minLineIntervalMs = 2_000
 const maxLineIntervalMs = 60_000
@@ -31,11 +31,11 @@ export async function runReload(job: ReloadJob): Promise<void> {
   const { control, json, force = false, canary, signal, write } = job
   validateReloadMode({ force, canary })
   const before = await control.get<ServerReport>('/status').catch((error: unknown) => {
-    // A server that cannot report may still reload.
+    // A server that cannot report its status may still reload.
     if (!(error instanceof RefusedError)) throw error
     return undefined
   })
-  // An older server would ignore the query, and deploy to every kid at once.
+  // An older server would ignore the query and deploy to every kid at once.
   if (canary !== undefined && before?.canary === undefined) {
     throw new RefusedError(
       `the server at ${control.path} runs a preforkd version without canary support`,
@@ -66,11 +66,11 @@ async function showProgress(
 ): Promise<void> {
   let nextLineAt: number | undefined
   while (await sleep(pollIntervalMs, true, { signal: done }).catch(() => false)) {
-    // If the server has gone, the answer to the reload says so.
+    // If the server is gone, the reload request reports that.
     const report = await control.get<ServerReport>('/status').catch(() => undefined)
     const canary = report?.canary
     if (done.aborted || !report || !canary?.since || canary.durationMs === 0) continue
-    // That one belongs to the reload before, which this one is about to end.
+    // This canary belongs to the previous reload, which the new one is about to abort.
     if (canary.new.generation === before?.canary?.new.generation) continue
     if (nextLineAt !== undefined && report.now < nextLineAt) continue
     write(`canary: ${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`)

@@ -1,4 +1,7 @@
-/** What `preforkd ctl` writes about a server, its kids, its listeners and its events. Pure. */
+/**
+ * Formats the text output of `preforkd ctl` for a server, its kids, its listeners and its events.
+ * Pure.
+ */
 
 import type { ChannelTraffic } from '../../messages/ipc/channel.js'
 import type { RequestRecord, RequestRecords } from '../../scoreboard/parent/request-records.js'
@@ -21,7 +24,7 @@ import {
   time,
 } from './ctl-tables.js'
 
-/** An event of the stream. */
+/** One event from the /events stream. */
 export interface EventReport {
   readonly id: number
   readonly kind: string
@@ -29,7 +32,7 @@ export interface EventReport {
   readonly [name: string]: unknown
 }
 
-/** The server in a few lines, what matters most first. */
+/** The output of `ctl status`, most important lines first. */
 export function serverText(report: ServerReport): string {
   const { counters, now, kids, rates, reloads } = report
   const waiting = countWaiting(report)
@@ -104,7 +107,7 @@ function phaseText({ phase, failing }: ServerReport): string {
   return failing ? 'failing' : phase
 }
 
-/** Servers of older releases count no crashes. */
+/** Servers of older releases do not count crashes. */
 function crashLines({ crashes, now }: ServerReport): [string, string][] {
   if (crashes === undefined) return []
   const { count, last } = crashes
@@ -115,7 +118,7 @@ function crashLines({ crashes, now }: ServerReport): [string, string][] {
   return [['crashes', `${count}; ${when}, kid ${last.kid} ended ${last.how}${error}`]]
 }
 
-/** How much of an error `list` shows. `status` has all of it. */
+/** The longest error text that `list` shows. `status` shows it in full. */
 const maxListedError = 60
 
 function lastCrashText({ crashes, now }: ServerReport): string {
@@ -126,10 +129,10 @@ function lastCrashText({ crashes, now }: ServerReport): string {
   return `${clock(last.at, now)} ${short}`
 }
 
-/** How many kids `status` names. `ctl kids` has all. */
+/** The most kids that `status` lists. `ctl kids` lists all. */
 const maxEventLoopLines = 8
 
-/** A line for each kid; of many kids, for the busiest. */
+/** One line per kid, or only for the busiest if there are many. */
 function eventLoopLines(kids: readonly KidReport[]): [string, string][] {
   const loops = kids.flatMap(({ number, eventLoop }) => (eventLoop ? { number, ...eventLoop } : []))
   if (loops.length > maxEventLoopLines) loops.sort((a, b) => b.utilization - a.utilization)
@@ -161,7 +164,7 @@ function machineText({ used, missed, cores, loadAverage, memory }: MachineReport
 
 const right = true
 
-/** The columns of a kid, for `ctl kids` and `top`. */
+/** The table columns for kids, in `ctl kids` and `top`. */
 export function kidColumns(now: number): Column<KidReport>[] {
   return [
     { title: 'kid', right, text: ({ number }) => `${number}` },
@@ -185,12 +188,12 @@ export function kidColumns(now: number): Column<KidReport>[] {
   ]
 }
 
-/** What a kid does. One that hangs does that, whatever the parent may still expect of it. */
+/** A kid's state for display. Being blocked overrides whatever state the parent has for it. */
 function stateText({ state, blockedSince }: KidReport, now: number): string {
   return blockedSince === undefined ? state : `blocked for ${age(now - blockedSince)}`
 }
 
-/** One kid, and a line for each of its connections. */
+/** The output of `ctl kid`: the kid's row, then one line per group of connections. */
 export function kidText(kid: KidInFull, now = Date.now()): string {
   const { blockedSince, ownMemory, connections, detachedConnections, messages } = kid
   const blocked = blockedSince && `its event loop has been blocked for ${age(now - blockedSince)}\n`
@@ -207,10 +210,13 @@ export function kidText(kid: KidInFull, now = Date.now()): string {
   ].join('')
 }
 
-/** What `ctl stack` is told. Servers of older releases do not say why an inspector did not open. */
+/**
+ * The server's response to `ctl stack`. Older servers omit the reason why an inspector did not
+ * open.
+ */
 export type StackReport = Pick<Found, 'stack' | 'call'> & Partial<Pick<Inspection, 'whyClosed'>>
 
-/** A function a line, the innermost first. */
+/** One stack frame per line, innermost first. */
 export function stackText({ stack, call, whyClosed = '' }: StackReport): string {
   if (stack.length > 0) return stack.map((frame) => `${frame}\n`).join('')
   if (call !== '') return `not running JavaScript: it was ${call}\n`
@@ -219,7 +225,7 @@ export function stackText({ stack, call, whyClosed = '' }: StackReport): string 
     : `no stack available, because its inspector did not open: ${whyClosed}\n`
 }
 
-/** `who` is the other side of the parent. */
+/** `peer` names the other end of the parent's channel. */
 function trafficText({ received, sent, waiting, dropped }: ChannelTraffic, who: string): string {
   const each = ({ messages, bytes }: typeof sent) => `${messages} (${counted(bytes, 'byte')})`
   const state = `${counted(waiting, 'byte')} waiting, ${dropped} lost`
@@ -241,7 +247,7 @@ export function listenersText(listeners: ServerReport['listeners']): string {
   )
 }
 
-/** The requests that failed, and those that were slow. */
+/** The output of `ctl requests`: failed requests, then slow ones. */
 export function requestsText({ failed, slow }: RequestRecords, now = Date.now()): string {
   const columns: Column<RequestRecord>[] = [
     { title: 'status', right, text: ({ status }) => `${status || '-'}` },
@@ -284,7 +290,7 @@ export function serversText(reports: readonly ServerReport[]): string {
   )
 }
 
-/** An event in one line. */
+/** Formats an event as one line. */
 export function eventText({ id: _, kind, at, ...told }: EventReport): string {
   const facts = Object.entries(told)
     .filter(([, value]) => value !== null && String(value) !== '')

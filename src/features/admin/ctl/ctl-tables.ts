@@ -1,16 +1,16 @@
-/** Writes what a server tells for people: tables, durations, sizes. Pure. */
+/** Formats tables, durations and sizes for ctl and top. Pure. */
 
 import { aligned } from '../../../columns.js'
 import type { ServerReport } from '../report/report.js'
 
-/** A column of a table. Numbers stand at its right side. */
+/** A table column. Set `right` to right-align it, e.g. for numbers. */
 export interface Column<Row> {
   readonly title: string
   readonly text: (row: Row) => string
   readonly right?: boolean
 }
 
-/** A table with straight columns and no trailing blanks. */
+/** Formats a table with aligned columns and no trailing spaces. */
 export function table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string {
   const cells = [
     columns.map(({ title }) => title),
@@ -19,7 +19,7 @@ export function table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]
   return `${aligned(cells, (at) => columns[at]?.right === true).join('\n')}\n`
 }
 
-/** A duration in the largest unit that fits: `12s`, `5m`, `3h`, `2d`. */
+/** Formats a duration in the largest unit that fits: `12s`, `5m`, `3h`, `2d`. */
 export function age(milliseconds: number): string {
   const seconds = Math.max(0, Math.round(milliseconds / 1_000))
   if (seconds < 100) return `${seconds}s`
@@ -28,13 +28,13 @@ export function age(milliseconds: number): string {
   return `${Math.floor(seconds / 86_400)}d`
 }
 
-/** A short time in its unit: `3.2 ms`, `48 ms`, `2.3 s`. */
+/** Formats a short duration: `3.2 ms`, `48 ms`, `2.3 s`. */
 export function time(milliseconds: number): string {
   if (milliseconds >= 1_000) return `${(milliseconds / 1_000).toFixed(1)} s`
   return `${milliseconds < 10 ? Math.round(milliseconds * 10) / 10 : Math.round(milliseconds)} ms`
 }
 
-/** Bytes as `53M`. */
+/** Formats a byte count as `53M`. */
 export function size(bytes: number): string {
   if (bytes === 0) return '-'
   const units = ['k', 'M', 'G', 'T']
@@ -46,7 +46,7 @@ export function size(bytes: number): string {
   return `${value < 10 ? value.toFixed(1) : Math.round(value)}${units[0]}`
 }
 
-/** A part of one processor as `12%`. */
+/** Formats a fraction as `12%`. */
 export function percent(part: number): string {
   return `${Math.round(100 * part)}%`
 }
@@ -56,22 +56,25 @@ export function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`
 }
 
-/** A time of today, or with its day. */
+/** Formats a timestamp as local time, with the date if it is 12 hours old or more. */
 export function clock(at: number, now = Date.now()): string {
   const written = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString()
   const time = written.slice(11, 19)
   return now - at < 43_200_000 ? time : `${written.slice(0, 10)} ${time}`
 }
 
-/** What `status` and `top` say while kids serve the newest request first. */
+/** The note that `status` and `top` show while kids serve the newest request first. */
 export const givingUp = 'clients are giving up, so the newest requests are served first'
 
-/** How many clients wait: in the backlogs, and inside kids. */
+/** Counts the clients that wait in the backlogs and inside kids. */
 export function countWaiting({ listeners, kids }: ServerReport): number {
   return [...listeners, ...kids].reduce((sum, { waiting }) => sum + waiting, 0)
 }
 
-/** Since when there is an overload that the log has told of; 0 if there is none. An older server tells only whether connections wait. */
+/**
+ * The start of the current logged overload, or 0. Older servers report only since when connections
+ * have been waiting.
+ */
 export function overloadToldSince(report: ServerReport): number {
   const told: number | undefined = report.overloadToldSince
   return told ?? report.overloadedSince

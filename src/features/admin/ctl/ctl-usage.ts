@@ -1,27 +1,30 @@
-/** The commands of `preforkd ctl`: what each takes and means. For the help, the prompt and the commands themselves. */
+/**
+ * The arguments and descriptions of the `preforkd ctl` commands, for the help, the prompt and
+ * argument validation.
+ */
 
 import { aligned } from '../../../columns.js'
 
-/** The words that a command takes, and its meaning. Words in brackets may be missing. */
+/** A command's arguments and its description. Arguments in brackets are optional. */
 type Usage = readonly [takes: string, meaning: string]
 
-/** What was asked for. */
+/** The parsed command line of `ctl`, `top` or `list`. */
 export interface Steering {
   readonly tool: 'ctl' | 'top' | 'list'
   readonly pid?: string
   readonly name?: string
   readonly control?: string
   readonly json?: boolean
-  /** For how long `ctl profile` and `ctl record` look. */
+  /** The duration of `ctl profile` and `ctl record`. */
   readonly seconds?: string
-  /** How `ctl reload` proves the new release. */
+  /** `force` and `canary` select how `ctl reload` verifies the new release. */
   readonly force?: boolean
   readonly canary?: string
-  /** The command of `ctl` with its arguments; none for the prompt. */
+  /** The ctl command and its arguments; empty for the interactive prompt. */
   readonly args: readonly string[]
 }
 
-// biome-ignore format: one a line
+// biome-ignore format: one per line
 export const usages = {
   status: ['', 'Show a summary of the server.'],
   kids: ['', 'List the kids (worker processes).'],
@@ -56,7 +59,7 @@ export const usages = {
 
 export type CommandName = keyof typeof usages
 
-/** The commands and their meanings, a line each. */
+/** The help text: one line per command with its description. */
 export function commandList(): string {
   const rows = Object.entries(usages).map(([name, [takes, meaning]]) => [
     `${name} ${takes}`.trimEnd(),

@@ -1,4 +1,7 @@
-/** `preforkd ctl` and `preforkd list`: ask a running server once. */
+/**
+ * `preforkd ctl` and `preforkd list`: send one command to a running server, or run the interactive
+ * prompt.
+ */
 
 import { createInterface } from 'node:readline/promises'
 import { PreforkdError, reasonOf, refuseIf } from '../../../errors.js'
@@ -10,7 +13,7 @@ import { serversText } from './ctl-reports.js'
 import type { Steering } from './ctl-usage.js'
 import { commandList, usages } from './ctl-usage.js'
 
-/** These commands mean all servers of a configuration file, unless one is named. */
+/** These commands apply to all servers of a configuration file, unless one server is selected. */
 const forAllServers = ['reload', 'promote', 'rollback', 'stop']
 
 const write = (text: string) => void process.stdout.write(text)
@@ -21,7 +24,7 @@ export async function runCtl(steering: Steering): Promise<number> {
   // The reader has closed the pipe, as `head` does.
   process.stdout.once('error', () => process.exit(ctlCodes.done))
   const [name, ...rest] = args
-  // A wrong command is the first thing to hear of, whether a server runs or not.
+  // Report an invalid command first, whether or not a server is running.
   if (name !== undefined) checkCommand(name, rest)
   const hasMode = force !== undefined || canary !== undefined
   refuseIf(hasMode && name !== 'reload', `--${force ? 'force' : 'canary'} is only for reload`)
@@ -45,7 +48,10 @@ export async function runCtl(steering: Steering): Promise<number> {
   return ctlCodes.done
 }
 
-/** Has all servers of a configuration file do the same. Resolves to the exit code of the first that could not. */
+/**
+ * Runs a command on all servers of a configuration file. Resolves to the exit code of the first
+ * that failed.
+ */
 async function runAll(all: readonly Found[], command: string, job: Omit<Job, 'control' | 'write'>) {
   const codes = all.map(async ({ control, report: { name } }) => {
     const say = (text: string) => write(job.json ? text : `${name}: ${text}`)
@@ -61,7 +67,9 @@ async function runAll(all: readonly Found[], command: string, job: Omit<Job, 'co
   return (await Promise.all(codes)).find((code) => code !== ctlCodes.done) ?? ctlCodes.done
 }
 
-/** Lists the servers, and names those that do not answer. Resolves to 3 if there is none. */
+/**
+ * Lists the running servers and reports those that do not respond. Resolves to 3 if none responds.
+ */
 export async function runList({ json = false }: Steering): Promise<number> {
   const { found, silent } = await findServers()
   const reports = found.map(({ report }) => report)
@@ -72,7 +80,7 @@ export async function runList({ json = false }: Steering): Promise<number> {
   return found.length === 0 ? ctlCodes.noServer : ctlCodes.done
 }
 
-/** Reads commands until the end of input or `quit`. Control-C ends only the command that runs. */
+/** Reads commands until EOF or `quit`. Ctrl-C aborts only the running command. */
 async function prompt(control: Control, json: boolean): Promise<number> {
   const names = [...Object.keys(usages), 'help', 'quit']
   const lines = createInterface({

@@ -1,4 +1,7 @@
-/** Finds servers that end when somebody connects to their control socket. Asked before that. Only Linux tells. */
+/**
+ * Detects servers that would crash if a client connected to their control socket, so that ctl can
+ * avoid them. Linux only.
+ */
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { basename, isAbsolute, join } from 'node:path'
@@ -6,16 +9,17 @@ import { environmentNames } from '../../../protocol/limits.js'
 import { namesIn, openFilesOf, readOrEmpty } from '../../../system/processes/proc.js'
 
 /*
- * A parent of release 0.1.0 loads its admin interface when the first client connects. If a deploy has removed that release, it
- * dies of the missing file, with all kids and clients. Later releases load it at their start, and hold the native code open that
- * they give to their kids.
+ * A parent of release 0.1.0 loads its admin interface when the first client connects. If a deploy
+ * has removed that release, the import fails and the parent dies with all its kids and clients.
+ * Later releases load the interface at startup, and can be recognized because they keep the native
+ * addon open for their kids.
  */
 
-/** The native code that a process has loaded, in the folder of its release. */
+/** Matches the native addon in /proc/PID/maps and captures the folder of its release. */
 const loaded =
   /^.* (\/.*)\/(?:src\/native\/build\/Release|prebuilds\/[^/]+)\/preforkd\.node( \(deleted\))?$/m
 
-/** Whether a process is a server that ends if somebody connects to it. */
+/** Whether the process is a server that would crash on a connection to its control socket. */
 export function endsIfAsked(pid: number): boolean {
   const [, folder, deleted] = loaded.exec(readOrEmpty(`/proc/${pid}/maps`)) ?? []
   if (folder === undefined || isKid(pid)) return false
@@ -23,12 +27,12 @@ export function endsIfAsked(pid: number): boolean {
   return !openFilesOf(pid).some(([, file]) => /\/preforkd\.node( \(deleted\))?$/.test(file))
 }
 
-/** Kids have the native code too, and do not hold it open. */
+/** Kids also map the addon without keeping it open, so they must be excluded. */
 function isKid(pid: number): boolean {
   return `\0${readOrEmpty(`/proc/${pid}/environ`)}`.includes(`\0${environmentNames.kid}=`)
 }
 
-/** The pid of such a server that listens at the path of a Unix socket; undefined if there is none. */
+/** The pid of such a server if it listens on the Unix socket `path`, or else undefined. */
 export function ownerThatEnds(path: string): number | undefined {
   const pids = namesIn('/proc').filter((name) => /^\d+$/.test(name))
   const found = pids.map(Number).filter(endsIfAsked)
@@ -46,9 +50,12 @@ export function ownerThatEnds(path: string): number | undefined {
   )
 }
 
-/** Whether what a process has bound may be the socket at `path`. In doubt it is, because a wrong no ends that server. */
+/**
+ * Whether the path that a process has bound may be the socket at `path`. True in case of doubt,
+ * because a false negative crashes that server.
+ */
 function mayBeAt(path: string, pid: number, bound: string): boolean {
-  // Its directory may have been another one then.
+  // The process may have had a different working directory when it bound a relative path.
   if (!isAbsolute(bound)) return true
   try {
     const [asked, its] = [statSync(path), statSync(`/proc/${pid}/root${bound}`)]

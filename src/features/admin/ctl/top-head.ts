@@ -1,4 +1,4 @@
-/** The upper part of the screen of `preforkd top`: the server as a whole, what matters most first. Pure. */
+/** The header of the `preforkd top` screen: server-wide figures, most important first. Pure. */
 
 import { barOf } from '../../../columns.js'
 import type { KidReport, ServerReport } from '../report/report.js'
@@ -18,10 +18,10 @@ import {
 import { type Part, paragraph, type Style, wrapped } from './top-style.js'
 import type { View } from './top-view.js'
 
-/** How many seconds the small pictures show. */
+/** The time span of the sparklines. */
 const period = 120
 
-/** How a kid in this state looks: its colour, and its sign where there is room for no more. */
+/** The colour of each kid state, and its symbol for when there is no room for a table row. */
 export const looks: Readonly<Record<KidReport['state'], { style?: Style; sign: string }>> = {
   late: { style: 'late', sign: '!' },
   killed: { style: 'lost', sign: 'x' },
@@ -32,14 +32,14 @@ export const looks: Readonly<Record<KidReport['state'], { style?: Style; sign: s
   leaving: { style: 'dim', sign: '-' },
 }
 
-/** A small picture of numbers over time. The highest fills its line. */
+/** Draws a sparkline of the last `width` values, scaled to their maximum. */
 export function spark(values: readonly number[], width: number): string {
   const shown = values.slice(-width)
   const most = Math.max(1, ...shown)
   return shown.map((value) => barOf(value / most)).join('')
 }
 
-/** The lines about the server. */
+/** Builds the header lines. */
 export function headOf(
   report: ServerReport,
   samples: readonly Sample[],
@@ -54,7 +54,7 @@ export function headOf(
   const overload = `overloaded for ${age(now - toldSince)}: ${why}`
   const { findings = [] } = report
   const titles = findings.filter(({ title }) => title !== '')
-  // A busy machine explains an overload.
+  // Findings such as a busy machine explain an overload, so they take precedence.
   const wrong =
     titles.find(({ about }) => about !== 'requests')?.title ??
     (isOver ? 'overloaded' : titles[0]?.title)
@@ -123,7 +123,7 @@ function kidParts(report: ServerReport): Part[] {
   ]
 }
 
-/** What went wrong has a colour if it did so in the last 10 minutes. */
+/** Failure counters. Each is coloured if it has grown in the last 10 minutes. */
 function harmParts(
   { counters, crashes, rss, load }: ServerReport,
   samples: readonly Sample[],

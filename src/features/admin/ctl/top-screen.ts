@@ -1,4 +1,4 @@
-/** Draws the screen of `preforkd top` as lines of text. Pure. */
+/** Renders the screen of `preforkd top` as lines of text. Pure. */
 
 import type { RequestRecord, RequestRecords } from '../../scoreboard/parent/request-records.js'
 import type { KidReport, ServerReport } from '../report/report.js'
@@ -9,19 +9,18 @@ import { headOf, looks } from './top-head.js'
 import { lineOf, type Part, type Screen, wrapped } from './top-style.js'
 import { keys, sorted, type View } from './top-view.js'
 
-/** What is on the screen. */
+/** The server data that the screen shows. */
 export interface Scene {
   readonly report: ServerReport
   readonly samples: readonly Sample[]
   readonly events: readonly EventReport[]
 }
 
-/** How many events are shown at most. */
 const mostEvents = 6
-/** How many requests that failed or were slow, and for how many milliseconds. */
+/** How many failed or slow requests are shown, and for how long. */
 const mostRequests = 4
 const recently = 600_000
-/** Columns that a narrow terminal does without, the first one first. */
+/** The columns to drop on a narrow terminal, in order. */
 const dispensable = [
   'parked',
   'gen',
@@ -36,7 +35,7 @@ const dispensable = [
   'req/s',
 ]
 
-/** The lines of the screen: at most `rows`, none longer than `columns`. */
+/** Renders at most `rows` lines, none wider than `columns`. */
 export function draw(scene: Scene, view: View, screen: Screen): string[] {
   const { columns, rows } = screen
   const line = (...parts: Part[]) => lineOf(parts, screen)
@@ -46,7 +45,7 @@ export function draw(scene: Scene, view: View, screen: Screen): string[] {
     const help = keys.map(([key, meaning]) => line(`  ${key.padEnd(10)}${meaning}`))
     const signs = Object.entries(looks).map(([state, { sign }]) => `${sign} ${state}`)
     help.push('', ...wrapped(['  kids:', ...signs], columns).map((parts) => line(...parts)))
-    // The help was asked for. What has no room beside it waits.
+    // The help has priority, so the header is truncated to make room for it.
     const above = head.slice(0, Math.max(1, rows - help.length - 2))
     return [...above, '', ...help, foot].slice(0, rows)
   }
@@ -61,7 +60,7 @@ export function draw(scene: Scene, view: View, screen: Screen): string[] {
   return [...head, '', ...kids, ...blank, ...below].slice(0, rows - 1).concat(foot)
 }
 
-/** The requests of the last minutes that failed, and then the slowest. */
+/** Recently failed requests, followed by the slowest. */
 function requestParts({ requests, now }: ServerReport): Part[] {
   const { failed = [], slow = [] }: Partial<RequestRecords> = requests ?? {}
   const isRecent = ({ until }: RequestRecord) => now - until < recently
@@ -76,7 +75,7 @@ function requestParts({ requests, now }: ServerReport): Part[] {
   ]
 }
 
-/** The newest events, at most so many. */
+/** The newest `maxCount` events. */
 function eventParts(events: readonly EventReport[], most: number): Part[] {
   return events.slice(Math.max(0, events.length - most)).map((event) => ({
     text: eventText(event),
@@ -84,10 +83,13 @@ function eventParts(events: readonly EventReport[], most: number): Part[] {
   }))
 }
 
-/** Kinds of events that say that something went wrong. */
+/** Event kinds that indicate a problem. */
 const harms: readonly string[] = ['lost', 'kill', 'reloadFailed', 'shed']
 
-/** The table of kids. If it has no room for all, each is a sign above it, and the table shows those around the chosen one. */
+/**
+ * The table of kids. If not all rows fit, one symbol per kid is drawn above it, and the table
+ * scrolls to the selected kid.
+ */
 function kidLines(report: ServerReport, view: View, screen: Screen, room: number): string[] {
   const kids = sorted(report.kids, view)
   const signs = kids.length < room ? [] : signLines(kids, screen).slice(0, Math.floor(room / 2))
@@ -99,7 +101,7 @@ function kidLines(report: ServerReport, view: View, screen: Screen, room: number
     const kid = kids[first + at]
     if (kid === undefined) return ''
     if (kid.number !== view.chosen) return lineOf(withState(text, kid, head ?? ''), screen)
-    // Without colours the chosen one is marked.
+    // Without colour, `>` marks the selected kid.
     const marked = screen.colour ? text.padEnd(screen.columns) : `>${text.slice(1)}`
     return lineOf([{ text: marked, style: 'chosen' }], screen)
   })
@@ -114,7 +116,7 @@ function signLines(kids: readonly KidReport[], screen: Screen): string[] {
   return wrapped(signs, screen.columns, '').map((parts) => lineOf(parts, screen))
 }
 
-/** The lines of the table, as wide as the terminal allows. */
+/** Formats the table, dropping columns until it fits the terminal. */
 function tableOf(kids: readonly KidReport[], now: number, columns: number): string[] {
   let shown = kidColumns(now)
   if (kids.some((kid) => kid.requests !== undefined)) {
@@ -125,7 +127,7 @@ function tableOf(kids: readonly KidReport[], now: number, columns: number): stri
     shown = shown.filter(({ title }) => title !== 'elu' && title !== 'delay')
   }
   const lines = () => table(shown, kids).trimEnd().split('\n')
-  // The label may be cut, but not to nothing; no other column may.
+  // Only the label may be truncated, and it keeps a minimum width.
   const leastOfLabel = kids.some(({ label }) => label !== '') ? 14 : 5
   const isTooWide = () => (lines()[0]?.length ?? 0) - 5 + leastOfLabel >= columns
   for (const title of dispensable) {
@@ -134,10 +136,10 @@ function tableOf(kids: readonly KidReport[], now: number, columns: number): stri
   return lines().map((text) => ` ${text}`)
 }
 
-/** Colours the state in a line of the table, which stands below its title. */
+/** Colours the state in a table row, locating it by the column's header. */
 function withState(text: string, { state }: KidReport, head: string): Part[] {
   const at = head.indexOf(' state') + 1
-  // A kid that hangs says so instead.
+  // The text may be "hangs" instead of the state's name, so search for its end.
   const end = at + text.slice(at).search(/ |$/)
   return [
     text.slice(0, at),

@@ -1,6 +1,12 @@
-/** Lines with colours for `preforkd top`: made of parts, cut to the width of the terminal, and read as well without colours. Pure. */
+/**
+ * Builds coloured lines for `preforkd top` and truncates them to the terminal's width. They stay
+ * readable without colour. Pure.
+ */
 
-/** The colours are of the 256 that every terminal shows alike, and can be read on white and on black. */
+/**
+ * SGR codes from the 256-colour palette, which looks the same in every terminal. All are readable
+ * on white and on black.
+ */
 const codes = {
   bold: '1',
   dim: '2',
@@ -12,17 +18,17 @@ const codes = {
 } as const
 export type Style = keyof typeof codes
 
-/** Text, or text with a colour. */
+/** A piece of a line: plain or styled text. */
 export type Part = string | { readonly text: string; readonly style: Style | undefined }
 
 export interface Screen {
   readonly columns: number
   readonly rows: number
-  /** Whether lines may have colours. */
+  /** Whether to use ANSI colours. */
   readonly colour: boolean
 }
 
-/** One line of the screen. What is too long is cut. */
+/** Renders one screen line, truncated to the terminal's width. */
 export function lineOf(parts: readonly Part[], { columns, colour }: Screen): string {
   let room = columns
   return parts
@@ -36,7 +42,7 @@ export function lineOf(parts: readonly Part[], { columns, colour }: Screen): str
     .join('')
 }
 
-/** Puts facts beside each other, with blanks between them, into as many lines as they need. */
+/** Joins items with `separator` and wraps them onto as many lines as needed. */
 export function wrapped(facts: readonly Part[], columns: number, blanks = '  '): Part[][] {
   const lines: Part[][] = []
   let used = Number.POSITIVE_INFINITY
@@ -53,7 +59,7 @@ export function wrapped(facts: readonly Part[], columns: number, blanks = '  '):
   return lines
 }
 
-/** A text with a colour, broken between words into as many lines as it needs. */
+/** Word-wraps styled text. */
 export function paragraph(text: string, style: Style, columns: number): Part[][] {
   const lines = wrapped(text.split(' '), columns, ' ')
   return lines.map((words) => [{ text: words.join(''), style }])

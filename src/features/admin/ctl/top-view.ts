@@ -1,13 +1,13 @@
-/** What `preforkd top` shows and asks, and how each key changes it. Pure. */
+/** The UI state of `preforkd top`, and how each key changes it. Pure. */
 
 import type { KidReport } from '../report/report.js'
 
-/** Sorted by state, the kids that need somebody come first. */
+/** When sorted by state, the kids that need attention come first. */
 const urgency: readonly KidReport['state'][] = [
   ...(['late', 'killed', 'leaving', 'pending', 'busy', 'ordered', 'idle'] as const),
 ]
 
-/** The orders in which kids can stand. The first key of the row counts most. */
+/** The sort key for each sort order. Lower values come first. */
 export const sorts = {
   kid: (kid: KidReport) => kid.number,
   state: (kid: KidReport) => urgency.indexOf(kid.state),
@@ -23,30 +23,33 @@ const order = Object.keys(sorts) as Sort[]
 
 export interface Question {
   readonly text: string
-  /** What is done if the answer is `y`. */
+  /** The action to run if the user answers `y`. */
   readonly action: Action
-  /** An answer that comes at once was typed for another window. */
+  /** False at first, because an immediate keypress was probably meant for another window. */
   readonly mayBeAnswered: boolean
 }
 
 export interface View {
   readonly sort: Sort
-  /** The kid that recycle and kill mean. */
+  /** The selected kid, which recycle and kill apply to. */
   readonly chosen: number | undefined
   readonly isPaused: boolean
-  /** The server says nothing any more. While the picture is paused, nobody asks it. */
+  /**
+   * The server has closed the event stream. This is detected even while the display is paused and
+   * not polling.
+   */
   readonly hasGone: boolean
   readonly showsHelp: boolean
   readonly question: Question | undefined
-  /** What came of the last action. */
+  /** The result of the last action. */
   readonly message: string
 }
 
-/** What the server is asked to do. */
+/** A POST request to the server. */
 export interface Action {
   readonly path: string
   readonly takesTime?: boolean
-  /** Said when it is done. */
+  /** The message to show on success. */
   readonly said: string
 }
 
@@ -60,7 +63,7 @@ export const firstView: View = {
   message: '',
 }
 
-/** The keys and their meanings. */
+/** The key bindings, for the help screen. */
 export const keys: readonly (readonly [key: string, meaning: string])[] = [
   ['up, down', 'select a kid'],
   ['s', 'sort by the next column'],
@@ -74,7 +77,7 @@ export const keys: readonly (readonly [key: string, meaning: string])[] = [
   ['q', 'quit'],
 ]
 
-/** The kids in the order of the view. */
+/** Sorts the kids in the view's order. */
 export function sorted(kids: readonly KidReport[], { sort }: View): KidReport[] {
   const key = sorts[sort]
   return [...kids].sort((a, b) => {
@@ -84,14 +87,17 @@ export function sorted(kids: readonly KidReport[], { sort }: View): KidReport[] 
   })
 }
 
-/** What follows from a key: another view, and perhaps an action or the end. */
+/** The result of a keypress: the next view, and possibly an action or a request to quit. */
 export interface Pressed {
   readonly view: View
   readonly action?: Action
   readonly quits?: true
 }
 
-/** Handles a key by its name in node:readline, or by its character. `kids` are those on the screen, in their order. */
+/**
+ * Handles a key, given as its node:readline name or its character. `kids` are the kids on screen,
+ * in display order.
+ */
 export function press(view: View, key: string, kids: readonly KidReport[]): Pressed {
   if (view.question !== undefined) {
     const { action, mayBeAnswered } = view.question
@@ -111,7 +117,7 @@ export function press(view: View, key: string, kids: readonly KidReport[]): Pres
   }
   switch (key) {
     case 'q':
-    case '\x03': // Control-C
+    case '\x03': // Ctrl-C
       return { view, quits: true }
     case 'up':
     case 'down':

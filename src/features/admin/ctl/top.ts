@@ -1,4 +1,4 @@
-/** `preforkd top`: the whole server on one screen, drawn once a second, steered by keys. */
+/** `preforkd top`: an interactive full-screen view of a server, refreshed once per second. */
 
 import { emitKeypressEvents } from 'node:readline'
 import { PreforkdError, UsageError } from '../../../errors.js'
@@ -11,29 +11,31 @@ import type { Steering } from './ctl-usage.js'
 import { draw } from './top-screen.js'
 import { type Action, firstView, press, type Question, sorted, type View } from './top-view.js'
 
-/** How often, in milliseconds, the server is asked. */
 const every = 1_000
-/** How soon, in milliseconds, a question may be answered. */
+/** How long a confirmation must be on screen before an answer counts. */
 const thoughtTakes = 500
 /** How many samples and events are kept. */
 const mostSamples = 600
 const mostEvents = 50
 
-/** Shows the server until `q`, Control-C or its end. Resolves to the exit code. @throws UsageError, NoServerError */
+/**
+ * Shows the server until `q`, Ctrl-C or the server's exit. Resolves to the exit code. @throws
+ * UsageError, NoServerError
+ */
 export async function runTop(which: Steering): Promise<number> {
   const { stdin, stdout } = process
   if (!stdin.isTTY || !stdout.isTTY) {
     throw new UsageError('top requires a terminal; use preforkd ctl status instead')
   }
   const control = await chooseServer(which)
-  /** A dumb terminal gets one picture after the other. */
+  /** A dumb terminal has no cursor control, so frames are printed one after another. */
   const isDumb = process.env.TERM === 'dumb'
   const colour = !isDumb && !process.env.NO_COLOR
   let view: View = firstView
   let report: ServerReport | undefined
   let samples: readonly Sample[] = []
   let events: readonly EventReport[] = []
-  /** Whether the terminal is ours now. */
+  /** Whether top has taken over the terminal. */
   let isOn = false
 
   const show = (change: Partial<View> = {}) => {
@@ -41,7 +43,7 @@ export async function runTop(which: Steering): Promise<number> {
     if (report === undefined || !isOn) return
     const { columns = 80, rows = 24 } = stdout
     const lines = draw({ report, samples, events }, view, { columns, rows, colour })
-    // Each line clears what was behind it, so nothing flickers.
+    // Overwrite each line and erase its remainder, because clearing the screen would flicker.
     if (isDumb) stdout.write(`${lines.join('\n')}\n\n`)
     else stdout.write(`\x1b[H${lines.map((line) => `${line}\x1b[K`).join('\r\n')}\x1b[J`)
   }
@@ -56,7 +58,7 @@ export async function runTop(which: Steering): Promise<number> {
     show({ hasGone: false })
   }
   const hear = (event: EventReport) => {
-    // Kids start and end all the time, and would push out what matters.
+    // Kids start and exit all the time. Those events would push out the important ones.
     const { kind, code, signal } = event
     if (kind === 'spawn' || kind === 'idle' || (kind === 'gone' && !code && !signal)) return
     events = [...events, event].slice(-mostEvents)
@@ -71,11 +73,11 @@ export async function runTop(which: Steering): Promise<number> {
     }
     show({ message })
   }
-  /** The question has been there for a moment. */
+  /** Called once a confirmation has been on screen for `minConfirmDelayMs`. */
   const mayBeAnswered = (question: Question) => {
     if (view.question === question) show({ question: { ...question, mayBeAnswered: true } })
   }
-  /** Gives the terminal back. May be called again. */
+  /** Restores the terminal. Idempotent. */
   const restore = () => {
     if (!isOn) return
     isOn = false
@@ -83,14 +85,14 @@ export async function runTop(which: Steering): Promise<number> {
     if (!isDumb) stdout.write('\x1b[?25h\x1b[?1049l')
   }
 
-  // Whatever ends this process, the terminal is as before.
+  // Restore the terminal however this process exits.
   process.once('exit', restore)
-  // Before anything changes: perhaps the server does not answer.
+  // Poll before touching the terminal, in case the server does not respond.
   await look()
   isOn = true
   emitKeypressEvents(stdin)
   stdin.setRawMode(true)
-  // Another screen, without a cursor. The old one comes back at the end.
+  // Switch to the alternate screen and hide the cursor.
   if (!isDumb) stdout.write('\x1b[?1049h\x1b[?25l')
   const listening = new AbortController()
   try {
@@ -101,12 +103,12 @@ export async function runTop(which: Steering): Promise<number> {
       }, every)
       listening.signal.addEventListener('abort', () => clearInterval(timer))
       stdin.on('keypress', (text: string | undefined, key: { name?: string }) => {
-        // A special key has no text.
+        // Special keys have a name but no text.
         const pressed = press(view, text ?? key.name ?? '', sorted(report?.kids ?? [], view))
         const { question } = pressed.view
         if (pressed.quits) end()
         if (question !== undefined) setTimeout(mayBeAnswered, thoughtTakes, question).unref()
-        // A reload takes a while.
+        // Not awaited, because a reload takes a while.
         if (pressed.action !== undefined) void act(pressed.action)
         show({ ...pressed.view, ...(pressed.action && { message: 'waiting for the server' }) })
       })

@@ -1,14 +1,17 @@
-/** The line for HAProxy's agent-check: how much of its usual share of clients the server can take, and whether it should get connections at all. */
+/**
+ * The reply to HAProxy's agent-check: the server's weight, and whether it should get connections at
+ * all.
+ */
 
 import type { Collected } from './collected.js'
 
-/** The words of HAProxy's documentation for agent-check. */
+/** The keywords come from HAProxy's documentation of agent-check. */
 export function agentLine(collected: Collected): string {
   const state = collected.server.parent?.state
   const why = collected.whyUnready()
   if (state === undefined || why === 'is starting') return 'down\n'
   if (state.phase === 'parked') return 'maint\n'
-  // Connections that HAProxy has already opened are served to their end.
+  // With `drain`, connections that HAProxy has already opened are served to completion.
   if (state.phase !== 'running' || why !== undefined) return 'drain\n'
   return `up ready ${collected.share.percent}%\n`
 }

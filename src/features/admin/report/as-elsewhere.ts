@@ -1,4 +1,7 @@
-/** The status in the words of other servers, so that what collects theirs can collect ours: PHP-FPM and Apache httpd. */
+/**
+ * The status in the formats of PHP-FPM and Apache httpd, so that their monitoring tools work with
+ * preforkd.
+ */
 
 import type { Options } from '../../../options/registry.js'
 import type { ShownState } from '../../../parent/server/status.js'
@@ -6,8 +9,8 @@ import type { KidReport, ServerReport } from './report.js'
 import type { Samples } from './samples.js'
 
 /**
- * How PHP-FPM calls the states that kids have, and how Apache httpd draws them: starting, waiting, sending, finishing gracefully,
- * being cleaned up.
+ * Each kid state as a PHP-FPM state and as an Apache scoreboard letter (starting, waiting, sending,
+ * finishing gracefully, cleanup).
  */
 const states: Readonly<Record<ShownState, readonly [fpm: string, apache: string]>> = {
   pending: ['Creating', 'S'],
@@ -21,7 +24,10 @@ const states: Readonly<Record<ShownState, readonly [fpm: string, apache: string]
 
 type Fields = Record<string, string | number | object>
 
-/** The status of PHP-FPM, with its names. Numbers are as in its JSON: seconds, and microseconds for the duration. */
+/**
+ * The status with PHP-FPM's field names and units: seconds, except microseconds for the request
+ * duration.
+ */
 export function fpmStatus(
   report: ServerReport,
   { fixed, minSpare }: Options,
@@ -44,7 +50,7 @@ export function fpmStatus(
     'active processes': active,
     'total processes': kids.length,
     'max active processes': Math.max(peaks.active, active),
-    // FPM counts how often it wanted more children than it may have. That is what overload means.
+    // FPM counts how often it needed more children than allowed, which matches our overload.
     'max children reached': report.overloads,
     'slow requests': counters.cut + (counters.kills['connection timeout'] ?? 0),
     ...(full ? { processes: kids.map((kid) => fpmProcess(kid, now)) } : {}),
@@ -70,13 +76,19 @@ function fpmProcess(kid: KidReport, now: number): Fields {
   }
 }
 
-/** The same as JSON. FPM writes 0.00 and no 0, which is another type for some programs that collect it. */
+/**
+ * Formats the status as JSON. FPM writes 0.00 rather than 0, and some collectors treat those as
+ * different types.
+ */
 export function fpmJson(status: Fields): string {
   const text = JSON.stringify(status)
   return `${text.replace(/("last request cpu":)"([\d.]+)"/g, '$1$2')}\n`
 }
 
-/** The same as text, as FPM writes it: a line a field, and a row of stars before each process. */
+/**
+ * Formats the status in FPM's text format: one field per line, and a row of asterisks before each
+ * process.
+ */
 export function fpmText({ processes, ...pool }: Fields): string {
   const lines = (fields: Fields) =>
     Object.entries(fields)
@@ -90,13 +102,16 @@ export function fpmText({ processes, ...pool }: Fields): string {
   return [pool, ...((processes as Fields[] | undefined) ?? [])].map(lines).join(stars)
 }
 
-/** A time as in logs: 18/Dec/2026:04:30:00 +0000. */
+/** Formats a time in the common log format: 18/Dec/2026:04:30:00 +0000. */
 function apacheTime(seconds: number): string {
   const [, day, month, year, time] = new Date(seconds * 1_000).toUTCString().split(' ')
   return `${day}/${month}/${year}:${time} +0000`
 }
 
-/** The machine-readable status of Apache httpd (`server-status?auto`). A letter is a kid; a point is room for one more. */
+/**
+ * Apache httpd's machine-readable status (`server-status?auto`). Each letter is a kid; each dot is
+ * room for another.
+ */
 export function apacheStatus(report: ServerReport): string {
   const { kids, counters, startedAt, now, maxKids } = report
   const drawn = kids.map(({ state }) => states[state][1])

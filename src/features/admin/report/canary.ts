@@ -1,4 +1,4 @@
-/** The two releases of a canary, side by side. Counts are those since the canary began. */
+/** Compares the two releases of a canary. All counts start when the canary began. */
 
 import type { CanaryStatus, ComparedRelease } from '../../../parent/server/canary-status.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
@@ -7,14 +7,14 @@ import { CanarySampler } from '../../scoreboard/parent/canary-sampler.js'
 import { percentile, type RequestSums } from '../../scoreboard/parent/request-sums.js'
 
 export interface ReleaseReport extends ComparedRelease {
-  /** How many of its kids serve. */
+  /** The number of its kids that are serving. */
   readonly kids: number
-  /** `errors` as a part of `requests`, from 0 to 1. */
+  /** `errors` divided by `requests`, from 0 to 1. */
   readonly errorRate: number
-  /** Response times in milliseconds; null if they are not known. */
+  /** Response times in milliseconds; null if unknown. */
   readonly p50: number | null
   readonly p99: number | null
-  /** The average resident memory of its kids, in bytes; 0 if it is not known. */
+  /** The average RSS of its kids in bytes; 0 if unknown. */
   readonly rssPerKid: number
 }
 
@@ -25,7 +25,10 @@ export interface CanaryReport extends CanaryStatus {
 
 type MeasuredKid = Pick<KidStatus, 'generation' | 'state'> & { readonly rss: number }
 
-/** Null if no canary runs: by that a client knows that this server can run one. */
+/**
+ * Returns null, not undefined, if no canary is running. That shows a client that this server
+ * supports canaries.
+ */
 export function canaryReportOf(
   server: Preforker,
   canary: CanaryStatus | undefined,

@@ -1,28 +1,37 @@
-/** How much of its usual share of the clients a server can take. Balancers share the clients by it. */
+/**
+ * Computes the weight for a load balancer: the fraction of its normal traffic that this server can
+ * take.
+ */
 
 import type { Kid } from '../../../core/kids/kid-record.js'
 import { isBlocked } from '../../../core/kids/kid-states.js'
 import type { State } from '../../../core/scoreboard.js'
 
-/** How often, in milliseconds, to look at the server. */
+/** How often the weight is updated. */
 export const lookEvery = 100
 
 /*
- * By how much the share falls at each look while clients have to wait, and rises while they do not. Not the free part of the
- * slots: a small pool is full now and half free a moment later, and a balancer sends clients by the last answer until it asks
- * again. So all clients would rush from host to host, and wait ten times as long as behind a balancer that never asks.
+ * The weight decays by a factor on each update while clients wait, and recovers by a step while
+ * they do not. It is deliberately not the fraction of free slots: a small pool is full now and half
+ * free a moment later, and a balancer uses the last reply until it checks again. All clients would
+ * rush from host to host, and wait ten times as long as behind a balancer with fixed weights.
  */
 const falls = 0.98
 const rises = 0.005
-/** If more clients wait than the pool has slots, a server is far too slow for its share. Then the share falls faster. */
+/**
+ * If more clients wait than the pool has slots, the server is far too slow for its weight, so the
+ * weight decays faster.
+ */
 const haste = 3
-/** With a weight of 0 at every server, HAProxy would refuse all clients, and a queue is better than that. */
+/**
+ * If every server had a weight of 0, HAProxy would refuse all clients. A queue is better than that.
+ */
 const least = 0.01
 
 export class ClientShare {
   #share = 1
 
-  /** Looks at the server. `waiting`: how many connections are in its backlogs. */
+  /** Updates the weight. `waiting` is the number of connections in the backlogs. */
   look({ kids, settings }: State, waiting: number): void {
     const slots = settings.maxKids * settings.slots
     if (waiting === 0 && held(kids.values()) < slots) {
@@ -38,7 +47,10 @@ export class ClientShare {
   }
 }
 
-/** How many slots are taken. Those of a kid that is blocked are no room for anybody; one that stretches has room until then. */
+/**
+ * Counts the occupied slots. All slots of a blocked kid count; a kid without a slot limit has room
+ * until it blocks.
+ */
 function held(kids: Iterable<Kid>): number {
   let sum = 0
   for (const kid of kids) {

@@ -1,4 +1,7 @@
-/** All that the admin interface shows of a server. Collected once a second, whether somebody asks or not. */
+/**
+ * Collects all the data that the admin interface shows. Samples once per second, even if no client
+ * is connected.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { queuedInKids } from '../../../core/listeners/newest-first.js'
@@ -26,9 +29,9 @@ export class Collected {
   readonly samples = new Samples()
   readonly processes = new Processes()
   readonly requests = new Requests()
-  /** By the number of the kid. */
+  /** Event loop history by kid number. */
   eventLoops = new Map<number, EventLoopHistory>()
-  /** For the balancer that asks the agent. */
+  /** The weight that the agent-check reports. */
   readonly share = new ClientShare()
   readonly crashes = new Crashes()
   readonly history: History
@@ -40,7 +43,7 @@ export class Collected {
     this.server = server
     this.history = new History(server)
     this.feed = new Feed(server, this.clients)
-    // Found early, because a deploy may delete the directories later.
+    // Find the projects early, because a deploy may delete their directories later.
     const findProjects = () => {
       this.#projects = projectsOf(server)
     }
@@ -51,14 +54,14 @@ export class Collected {
     return this.#projects ?? projectsOf(this.server)
   }
 
-  /** Whether the server runs, but no kid is up and none can start. */
+  /** Whether the server is running, but no kid is up and none can start. */
   get isFailing(): boolean {
     const { parent, doing } = this.server
     if (parent === undefined || doing !== 'running') return false
     return isFailing(parent.state, waitingAt(parent), performance.now())
   }
 
-  /** Takes a sample. */
+  /** Takes one sample of all figures. */
   look(): void {
     const { server, processes, requests } = this
     const { parent } = server
@@ -75,12 +78,12 @@ export class Collected {
     this.samples.add(sample, (seconds) => requests.report(seconds))
   }
 
-  /** Of many kids, only some have had their processes read since `lookedAt`. */
+  /** In a large pool, only some kids have had /proc read since `sampledAt`. */
   #sampleEventLoops({ state }: Parent, scoreboard: Scoreboard, lookedAt: number): void {
     const before = this.eventLoops
     this.eventLoops = new Map()
     for (const { number, ping } of state.kids.values()) {
-      // The clock comes first: if the parent is held up in between, the turn must not look longer.
+      // Read the clock first, so that a delay in the parent cannot make the kid's turn look longer.
       const now = performance.now()
       const record = scoreboard.eventLoopOf(number)
       if (record === undefined) continue
@@ -104,13 +107,13 @@ export class Collected {
     this.feed.add('overload', { at: Math.round(Date.now() - performance.now() + changed), on })
   }
 
-  /** Finds out whether the server keeps up with its clients. */
+  /** Updates the balancer weight from the current load. */
   lookAtShare(): void {
     const { parent } = this.server
     if (parent !== undefined) this.share.look(parent.state, waitingAt(parent))
   }
 
-  /** Why the server should get no new connections now; undefined if it should. */
+  /** The reason why the server should get no new connections, or undefined if it is ready. */
   whyUnready(): string | undefined {
     const { doing, parent } = this.server
     const state = parent?.state
@@ -127,7 +130,7 @@ export class Collected {
   }
 }
 
-/** How many connections wait at all listeners, or in the queues of kids. */
+/** Counts the connections that wait in all backlogs and in the kids' queues. */
 function waitingAt(parent: Parent): number {
   return parent
     .depths()

@@ -1,4 +1,4 @@
-/** Counts the kids that have crashed, and remembers the last one. One for each server. */
+/** Counts a server's crashed kids and remembers the last crash. */
 
 import { performance } from 'node:perf_hooks'
 import { exitCodes } from '../../../errors.js'
@@ -6,20 +6,22 @@ import type { OutputSummary } from '../../../parent/kids/kid-output.js'
 import type { KidEnd } from '../../../parent/kids/kid-process.js'
 import { describeEnd } from '../../../parent/news/log-lines.js'
 
-/** An app may shut down gracefully after its error. An older one is not the cause of the crash. */
+/**
+ * An app may shut down gracefully after an error. An error older than this did not cause the crash.
+ */
 const maxErrorAgeMs = 30_000
 
 export interface CrashReport {
-  /** Since the start of this parent. */
+  /** Crashes since this parent started. */
   readonly count: number
   readonly last: Crash | undefined
 }
 
 export interface Crash {
-  /** In milliseconds since 1970. */
+  /** Epoch milliseconds. */
   readonly at: number
   readonly kid: number
-  /** In words that follow "ended", such as "with exit code 1". Only for trusted clients. */
+  /** A phrase that follows "ended", such as "with exit code 1". Only for trusted clients. */
   readonly how?: string
   /** The app's last error; empty if it printed none. Only for trusted clients. */
   readonly message?: string
@@ -29,7 +31,10 @@ export class Crashes {
   #count = 0
   #last: (() => Crash) | undefined
 
-  /** A kid has ended. It has crashed if nobody asked it to end, unless it `mayExit` and did so with 0. */
+  /**
+   * Records a kid's exit. It is a crash unless it was requested, or `mayExit` is set and the code
+   * is 0.
+   */
   note(kid: number, end: KidEnd, mayExit: boolean, output: OutputSummary | undefined): void {
     const isClean = end.code === 0 && mayExit
     if (end.asked || isClean || end.code === exitCodes.doNotRestart) return
@@ -38,7 +43,7 @@ export class Crashes {
     const oldest = performance.now() - maxErrorAgeMs
     // V8 aborts after a fatal error. Other signals come without a message.
     const mayExplain = end.signal === null || end.signal === 'SIGABRT'
-    // The kid's last lines may still be in its pipes, so the error is looked up on demand.
+    // The kid's last output may still be in its pipes, so the error is read lazily.
     this.#last = () => {
       const error = mayExplain ? output?.lastError : undefined
       return { ...crash, message: error !== undefined && error.at >= oldest ? error.message : '' }

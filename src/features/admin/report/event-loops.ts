@@ -1,36 +1,38 @@
-/** Event loop utilization and event loop delay of a kid, from a sample each second. Pure. */
+/** Computes a kid's event loop utilization and delay from one sample per second. Pure. */
 
 import type { EventLoopRecord } from '../../../system/event-loop.js'
 
-/** Both figures cover about this long. */
+/** The approximate window of both figures. */
 const windowMs = 5_000
-/** A kid whose current turn has lasted this long is fully utilized, whatever it did before. */
+/**
+ * A kid whose current turn has lasted this long counts as fully utilized, whatever it did before.
+ */
 const blockedAfterMs = 1_000
 
 export interface EventLoopReport {
-  /** The share of the time in which the loop did not wait for events, from 0 to 1. */
+  /** The fraction of time in which the loop was not waiting for events, from 0 to 1. */
   readonly utilization: number
-  /** The longest turn, in milliseconds, the current one included: how late a timer could be. */
+  /** The longest turn in milliseconds, including the current one. A timer could fire this late. */
   readonly delay: number
-  /** For how many milliseconds in all the loop has not waited. Never decreases. */
+  /** Total milliseconds in which the loop was not waiting. Never decreases. */
   readonly busy: number
 }
 
-/** Times are milliseconds of the monotonic clock. */
+/** All times are monotonic milliseconds. */
 export interface EventLoopSample {
   readonly now: number
   readonly record: EventLoopRecord
   /** The CPU time of the main thread, if it was read just now. */
   readonly cpuTime: number | undefined
-  /** For how long the kid has not answered a ping; 0 if no answer is overdue. */
+  /** How long a ping has gone unanswered; 0 if none is overdue. */
   readonly unresponsiveFor: number
 }
 
 export interface EventLoopHistory {
   readonly report: EventLoopReport
-  /** The samples of the window, the oldest first. */
+  /** The samples in the window, oldest first. */
   readonly samples: readonly { readonly now: number; readonly busy: number }[]
-  /** The current turn is known by the sum of those before it. */
+  /** The current turn, identified by the total duration of all earlier turns. */
   readonly turn: { readonly busyBefore: number; readonly firstCpuTime: number | undefined }
 }
 
@@ -40,8 +42,9 @@ export function addEventLoopSample(
 ): EventLoopHistory {
   const isSameTurn = history?.turn.busyBefore === record.busy
   const firstCpuTime = (isSameTurn ? history.turn.firstCpuTime : undefined) ?? cpuTime
-  // The record cannot tell a loop that waits from one that is stuck in a callback for I/O, because
-  // libuv does both within its poll. Each of these three is a lower bound of the current turn.
+  // The record cannot distinguish an idle loop from one that is stuck in an I/O callback, because
+  // libuv does both in its poll phase. Each of these three values is a lower bound for the current
+  // turn.
   const currentTurn = Math.max(
     record.busySince === 0 ? 0 : now - record.busySince,
     cpuTime === undefined || firstCpuTime === undefined ? 0 : cpuTime - firstCpuTime,

@@ -5,7 +5,7 @@ import { keepsZero } from '../../../core/pool/pool.js'
 import type { State } from '../../../core/scoreboard.js'
 import { canServe } from '../../../core/units/members.js'
 
-/** A program has no `readyTimeout` by default, and may wait for its database for ever. */
+/** A program has no `readyTimeout` by default, and may wait for its database forever. */
 const maxStartMs = 10_000
 
 /** `waiting` is the number of connections in the backlogs. */
@@ -15,12 +15,13 @@ export function isFailing(state: State, waiting: number, now: number): boolean {
   const kids = [...state.kids.values()].filter(isOfUse)
   if (phase !== 'running' || kids.some(({ stage }) => stage === 'up')) return false
   const starting = kids.filter(({ stage }) => stage === 'pending')
-  // With `reloadStep: 0` a reload has a gap, however long the app takes to start.
+  // With `reloadStep: 0`, a reload has no kid for as long as the app takes to start.
   const isStuck = starting.some(({ since }) => now - since > maxStartMs)
   if (isStuck && generations.reload === undefined) return true
   if (now < pool.faults.restUntil) return true
-  // These deaths are forgotten as soon as a kid comes up.
+  // The list of deaths is cleared as soon as a kid comes up.
   if (pool.budget.deaths.length === 0) return false
-  // An on-demand pool tries again only for a client, and gets none while it is not ready.
+  // An on-demand pool retries only when a client arrives, and gets no clients while it reports not
+  // ready.
   return keepsZero(settings) || waiting > 0 || now < pool.budget.restUntil
 }

@@ -1,4 +1,7 @@
-/** The events of a server as a stream (server-sent events). Keeps recent ones, so that a client that comes back misses nothing. */
+/**
+ * Streams a server's events as server-sent events. Retains recent ones, so that a client that
+ * reconnects misses nothing.
+ */
 
 import type { ServerResponse } from 'node:http'
 import { Tally } from '../../../parent/kids/tally.js'
@@ -7,7 +10,7 @@ import type { ClientCounts } from '../door.js'
 import type { Asked, Stream } from '../resource.js'
 import { Refusal } from '../resource.js'
 
-/** Events that are kept. None of them comes for each connection. */
+/** Events that are retained. None of them occurs per connection. */
 const rare = [
   'ready',
   'spawn',
@@ -19,24 +22,32 @@ const rare = [
   'reloadFailed',
   'stop',
 ] as const
-/** All that are kept. An overload is not told as the library emits it, but as the log does: see `Collected`. */
+/**
+ * All retained kinds. Overloads are merged as in the log, not passed on as the library emits them:
+ * see `StatusCollector`.
+ */
 const keptKinds: readonly string[] = [...rare, 'overload', 'shed']
-/** Events that come for each connection. They are sent to those who name them, and not kept. */
+/**
+ * Per-connection events. They are sent only to subscribers that request them, and are not retained.
+ */
 const frequent = ['order', 'done', 'cut', 'skip'] as const
 const allKinds: readonly string[] = [...keptKinds, ...frequent]
 
-/** How many events are kept. */
 const mostKept = 512
-/** How many of them, the newest, are kept whatever they are: clients that come back miss none of these. */
+/**
+ * The newest events are retained whatever their kind, so reconnecting clients miss none of them.
+ */
 const mostRecent = 256
-/** How many bytes a subscriber may leave unread. */
+/** A subscriber that leaves more than this unread is dropped. */
 const mostUnread = 1_048_576
-/** How often, in milliseconds, a subscriber hears that the server is there, even if nothing happens. */
+/** How often a subscriber gets a heartbeat, even if nothing happens. */
 const beatEvery = 15_000
 
-/** An event as it is sent. */
+/** An event as it is sent to subscribers. */
 interface Entry {
-  /** Higher than that of every earlier event, even of an earlier server at the same address. */
+  /**
+   * Greater than the id of every earlier event, even from an earlier server on the same address.
+   */
   readonly id: number
   readonly kind: string
   readonly told: { readonly at: number; readonly kid?: number; readonly code?: number | null }
@@ -45,7 +56,7 @@ interface Entry {
 interface Subscriber {
   readonly response: ServerResponse
   readonly full: boolean
-  /** The kinds and kids that it wants to hear of; undefined for all that are kept, and for all kids. */
+  /** Filters by kind and by kid. Undefined means all retained kinds, or all kids. */
   readonly kinds: readonly string[] | undefined
   readonly kids: readonly number[] | undefined
 }
@@ -54,16 +65,19 @@ export class Feed {
   readonly #counts: ClientCounts
   readonly #kept: Entry[] = []
   readonly #subscribers = new Set<Subscriber>()
-  /** Listens to those frequent kinds of events that somebody wants now, and to no others. */
+  /** Listens to exactly those per-connection events that some subscriber currently wants. */
   readonly #listen: () => void
   readonly #sheds: Tally[] = []
-  /** A new server begins above the ids of the one before, because it has given out less than one a microsecond. */
+  /**
+   * A new server starts above its predecessor's ids, because a server uses less than one id per
+   * microsecond.
+   */
   #lastId = Date.now() * 1_000
 
   constructor(server: Preforker, counts: ClientCounts) {
     this.#counts = counts
     for (const kind of rare) server.on(kind, (told: object = {}) => this.add(kind, told))
-    // These may come in every turn.
+    // Shed events may occur in every turn, so they are aggregated.
     server.on('shed', ({ listener, count }) => {
       this.#sheds[listener] ??= new Tally((sum) => this.add('shed', { listener, count: sum }))
       this.#sheds[listener].add(count)
@@ -79,7 +93,7 @@ export class Feed {
     }
   }
 
-  /** Adds an event that is kept. */
+  /** Retains an event and sends it to the subscribers. */
   add(kind: string, told: object): void {
     const entry = this.#entry(kind, told)
     this.#kept.push(entry)
@@ -87,13 +101,16 @@ export class Feed {
     this.#tell(entry)
   }
 
-  /** Starts and ends of kids are forgotten first. There are many, and they would push out what went wrong. */
+  /**
+   * Evicts routine kid starts and exits first. There are many, and they would push out the
+   * failures.
+   */
   #forget(): void {
     const older = this.#kept.slice(0, -mostRecent)
     this.#kept.splice(Math.max(0, older.findIndex(isUsual)), 1)
   }
 
-  /** Subscribes a client: to all rare events, or to the kinds and kids that its query names. */
+  /** Subscribes a client to all retained kinds, or to the kinds and kids in its query. */
   subscribe({ query, full, lastEventId }: Asked): Stream {
     const kinds = listed(query, 'kind')
     const unknown = kinds?.find((kind) => !allKinds.includes(kind))
@@ -104,14 +121,15 @@ export class Feed {
       )
     }
     const kids = listed(query, 'kid')?.map(Number)
-    // Browsers repeat the id by themselves. Others may put it into the query. Without one, they want what comes from now on.
+    // Browsers send Last-Event-ID by themselves; other clients may use ?after. With neither, only
+    // new events are sent.
     const last = Number(lastEventId ?? query.get('after') ?? Number.NaN)
     return { stream: (response) => this.#begin({ response, full, kinds, kids }, last) }
   }
 
   /** Ends all streams. */
   close(): void {
-    // A listener that has shed nothing has none.
+    // The array has holes for listeners that have shed nothing.
     for (const tally of this.#sheds) tally?.flush()
     for (const { response } of this.#subscribers) response.end()
   }
@@ -121,7 +139,7 @@ export class Feed {
     response.writeHead(200, {
       'Content-Type': 'text/event-stream',
       'Cache-Control': 'no-store',
-      // The connection ends with the stream.
+      // Close the connection when the stream ends.
       Connection: 'close',
       'X-Content-Type-Options': 'nosniff',
     })
@@ -156,12 +174,15 @@ export class Feed {
   }
 }
 
-/** Whether an event is one of those that every kid has in its life. */
+/** Whether the event is part of every kid's normal lifecycle. */
 function isUsual({ kind, told }: Entry): boolean {
   return kind === 'spawn' || kind === 'idle' || (kind === 'gone' && told.code === 0)
 }
 
-/** What an event tells. A stranger hears what happened, but not what the server or its clients were doing. */
+/**
+ * An event's JSON data. Untrusted clients learn what happened, but not what the server or its
+ * clients were doing.
+ */
 function dataOf({ id, kind, told }: Entry, full: boolean): object {
   if (full) return { id, kind, ...told }
   const {
@@ -175,7 +196,7 @@ function dataOf({ id, kind, told }: Entry, full: boolean): object {
   return { id, kind, ...rest, ...(kind === 'kill' ? { reason } : {}) }
 }
 
-/** The values of a parameter that may be given several times, or with commas. */
+/** The values of a query parameter that may be repeated or comma-separated. */
 function listed(query: URLSearchParams, name: string): string[] | undefined {
   const given = query.getAll(name).flatMap((text) => text.split(','))
   return given.length === 0 ? undefined : given

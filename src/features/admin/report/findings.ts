@@ -1,19 +1,22 @@
-/** Finds what explains the trouble of a server: its machine, or requests that fail. In sentences for the page, `top` and `ctl`. Pure. */
+/**
+ * Diagnoses why a server is in trouble (its machine, or failing requests), as sentences for the
+ * status page, `top` and `ctl`. Pure.
+ */
 
 import type { RequestRecord, RequestRecords } from '../../scoreboard/parent/request-records.js'
 import type { MachineReport } from './machine.js'
 import type { RequestsReport } from './requests.js'
 
-/** What is wrong. */
+/** One diagnosed problem. */
 export interface Finding {
   readonly kind: 'bad' | 'warn'
   readonly about: 'kids' | 'processors' | 'memory' | 'requests'
-  /** In a few words, to stand first; empty if it explains too little. */
+  /** A short headline; empty if the finding is too minor to be the headline. */
   readonly title: string
   readonly text: string
 }
 
-/** What is looked at. Strangers are not told of paths. */
+/** The inputs of the diagnosis. For untrusted clients, `requests` has no paths. */
 export interface Facts {
   readonly now: number
   readonly failing?: boolean | undefined
@@ -21,15 +24,18 @@ export interface Facts {
   readonly requests: (RequestsReport & Partial<RequestRecords>) | undefined
 }
 
-/** From these parts of the responses on, errors are to be warned of, or bad. */
+/** The fractions of 5xx responses from which a finding is a warning, or bad. */
 const errors = { warn: 0.01, bad: 0.05 }
-/** So many processors that a server misses do so too, if it misses more than it has. An idle server misses few on any machine. */
+/**
+ * The same thresholds for CPUs that the server waited for. They apply only if it waited more than
+ * it ran, which an idle server rarely does.
+ */
 const missing = { warn: 0.2, bad: 0.5 }
-/** From this part of the limit on, memory may end at any moment. */
+/** Above this fraction of the limit, memory may run out at any moment. */
 const nearlyFull = 0.95
-/** Whoever uses this part of the processors has taken them itself. */
+/** A server that uses this fraction of the CPUs has caused the shortage itself. */
 const most = 0.7
-/** Failures of the last so many milliseconds are those of now. */
+/** Failures within this window count as current. */
 const lately = 10_000
 
 const noKidCanStart: Finding = {
@@ -39,7 +45,7 @@ const noKidCanStart: Finding = {
   text: 'No kid is up, and new ones fail to start. No requests are being served.',
 }
 
-/** The worst first. */
+/** Returns the findings, worst first. */
 export function findingsOf({ now, machine, requests, failing }: Facts): Finding[] {
   const found = [
     failing ? noKidCanStart : undefined,
@@ -97,7 +103,7 @@ function failureText(record: RequestRecord | undefined, now: number): string {
   return `${path} returned ${status}, ${times} in ${span(now - since)}`
 }
 
-/** With two digits: 0.02 % is not nothing. */
+/** Two significant digits, so that 0.02 % is not shown as 0. */
 const percent = (part: number) => `${Number((100 * part).toPrecision(2))} %`
 const megabytes = (bytes: number) => `${Math.round(bytes / 1e6)} MB`
 

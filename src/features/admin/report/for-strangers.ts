@@ -1,4 +1,7 @@
-/** What a client may know that is not trusted: nothing of what the server and its clients do, where it runs, and why things failed. */
+/**
+ * Redacts reports for untrusted clients: they must not learn what the server and its clients do,
+ * where it runs, or why things failed.
+ */
 
 import type { ListenerStatus } from '../../../parent/server/status.js'
 import type { CrashReport } from './crashes.js'
@@ -8,7 +11,7 @@ import type { RequestsInFull, RequestsReport } from './requests.js'
 
 export function forStrangers(report: ServerReport): object {
   const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
-  // Paths may hold tokens.
+  // Request paths may contain tokens.
   const requests = report.requests && withoutPaths(report.requests)
   return {
     ...rest,
@@ -28,7 +31,7 @@ export function forStrangers(report: ServerReport): object {
 }
 
 function withoutMessage({ count, last }: CrashReport): CrashReport {
-  // `how` may quote the error of a failed spawn, with its path.
+  // `how` may quote a spawn error, which includes a path.
   return { count, last: last && { at: last.at, kid: last.kid } }
 }
 
@@ -41,6 +44,6 @@ export function kidForStrangers({ pid: _, label: __, ...kid }: KidReport): objec
 }
 
 export function listenerForStrangers({ address: _, name, ...listener }: ListenerStatus): object {
-  // Without a name of its own, a listener is called by its address.
+  // The name is dropped too, because an unnamed listener is named after its address.
   return listener
 }

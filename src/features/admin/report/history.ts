@@ -1,15 +1,20 @@
-/** What has happened to a server since it was created: how often, and the last reloads. Times are in milliseconds since 1970. */
+/**
+ * Counts a server's reloads and overloads, and keeps the results of recent reloads. Times are epoch
+ * milliseconds.
+ */
 
 import type { Preforker } from '../../../parent/server/preforker.js'
 
-/** How many reloads are remembered. */
 const mostReloads = 20
 
 export class History {
   readonly startedAt = Date.now()
-  /** Since when the generation serves. */
+  /** When the current generation began to serve. */
   generationSince = this.startedAt
-  /** How reloads ended, the newest first: which generation serves since then, and why one failed. */
+  /**
+   * Reload results, newest first, each with the generation that served afterwards and the reason
+   * for a failure.
+   */
   reloads: readonly { at: number; ok: boolean; generation: number; reason: string }[] = []
   reloadsDone = 0
   reloadsFailed = 0

@@ -1,4 +1,4 @@
-/** The metrics of a server in the text form of Prometheus. Each metric is one row. */
+/** A server's metrics in the Prometheus text format, defined as one table row per metric. */
 
 import type { KillReason } from '../../../core/events.js'
 import { classes } from '../../../protocol/duration-classes.js'
@@ -11,10 +11,13 @@ import type { CanaryReport, ReleaseReport } from './canary.js'
 import type { EventLoopReport } from './event-loops.js'
 import type { ServerReport } from './report.js'
 
-/** The type that Prometheus asks for. */
+/** The Content-Type that Prometheus expects. */
 export const metricsType = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** Prometheus sees an increase only of what it has seen before. So each reason is there from the start. */
+/**
+ * Prometheus detects an increase only in a series that it has seen before, so every reason starts
+ * at 0.
+ */
 const noKills: Readonly<Record<KillReason, 0>> = {
   'accept timeout': 0,
   'ready timeout': 0,
@@ -32,19 +35,19 @@ const noKills: Readonly<Record<KillReason, 0>> = {
   asked: 0,
 }
 
-/** Numbers by their labels. */
+/** A metric's values, one for each set of labels. */
 type Series = (readonly [labels: string, numbers: readonly [number]])[]
-/** How many durations fell into each class, and their sum in milliseconds. */
+/** The number of durations in each bucket, and their sum in milliseconds. */
 interface Durations {
   readonly counts: ArrayLike<number>
   readonly sum: number
 }
-/** A name follows `preforkd_`. A counter only grows. Of a histogram, the values are durations. */
+/** One metric. The name gets the prefix `preforkd_`. Histograms always measure durations. */
 type Metric =
   | readonly [type: 'counter' | 'gauge', name: string, help: string, value: number | Series]
   | readonly [type: 'histogram', name: string, help: string, value: Durations | undefined]
 
-/** A number for each value of a label. What the system does not tell is left out. */
+/** Builds one series per label value, and omits values that are unknown. */
 function by(
   label: string,
   values: readonly (readonly [of: string, number: number | undefined])[],
@@ -54,7 +57,10 @@ function by(
   )
 }
 
-/** Returns the page. Only if it is `full`, listeners have names: that may be their addresses. */
+/**
+ * Renders all metrics. Listeners are labelled by name only if `full`, because a name may be an
+ * address.
+ */
 export function metricsOf(
   report: ServerReport,
   full: boolean,
@@ -69,7 +75,7 @@ export function metricsOf(
       'listener',
       listeners.map((listener, at) => [full ? listener.name : String(at), of(listener)]),
     )
-  // biome-ignore format: one a line
+  // biome-ignore format: one per line
   return pageOf([
     ['gauge', 'start_time_seconds', 'Start time of the server, in seconds since the Unix epoch.', report.startedAt / 1_000],
     ['gauge', 'generation', 'Generation of kids that is currently serving.', report.generation],
@@ -123,7 +129,10 @@ export function metricsOf(
   ])
 }
 
-/** By the index of the kid, so that replacing kids makes no new series. A successor hides the kid that it replaces. */
+/**
+ * Labelled by kid index, so that replacing kids creates no new series. A successor hides the kid
+ * that it replaces.
+ */
 function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
   const loops = new Map<string, EventLoopReport>()
   for (const { index, eventLoop } of kids) if (eventLoop) loops.set(String(index), eventLoop)
@@ -133,7 +142,7 @@ function eventLoopMetrics(kids: ServerReport['kids']): Metric[] {
       'index',
       [...loops].map(([index, loop]) => [index, of(loop)]),
     )
-  // biome-ignore format: one a line
+  // biome-ignore format: one per line
   return [
     ['gauge', 'kid_event_loop_utilization', 'Event loop utilization of a kid over the last 5 s.', each(({ utilization }) => utilization)],
     ['gauge', 'kid_event_loop_delay_seconds', 'Longest event loop iteration of a kid in the last 5 s.', each(({ delay }) => Math.round(1_000 * delay) / 1e6)],
@@ -148,7 +157,7 @@ function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
       .slice(at * partsOfClass, (at + 1) * partsOfClass)
       .reduce((total, count) => total + count, 0),
   )
-  // biome-ignore format: one a line
+  // biome-ignore format: one per line
   return [
     ['counter', 'http_requests_total', 'Completed requests, by status class.', by('code', codes)],
     ['histogram', 'http_request_duration_seconds', 'Time from receiving the request headers to the end of the response.', { counts, sum }],
@@ -163,7 +172,7 @@ function canaryMetrics(canary: CanaryReport): Metric[] {
     ])
   const seconds = (milliseconds: number | null) =>
     milliseconds === null ? undefined : milliseconds / 1_000
-  // biome-ignore format: one a line
+  // biome-ignore format: one per line
   return [
     ['gauge', 'canary_generation', 'The generation of each release.', each(({ generation }) => generation)],
     ['counter', 'canary_requests_total', 'Requests since the canary began.', each(({ requests }) => requests)],
@@ -182,7 +191,7 @@ function trafficMetrics({ received, sent, waiting, dropped }: ChannelTraffic): M
       ['from kids', of(received)],
       ['to kids', of(sent)],
     ])
-  // biome-ignore format: one a line
+  // biome-ignore format: one per line
   return [
     ['counter', 'messages_total', 'Messages, including requests and replies.', each(({ messages }) => messages)],
     ['counter', 'message_bytes_total', 'Total size of messages.', each(({ bytes }) => bytes)],

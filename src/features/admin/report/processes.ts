@@ -1,37 +1,40 @@
-/** Memory and processor time of the parent and the kids, read from /proc: a few kids a second, whether somebody asks or not. Only on Linux. */
+/**
+ * Samples the memory and CPU time of the parent and kids from /proc, a batch of kids per second.
+ * Linux only.
+ */
 
 import { performance } from 'node:perf_hooks'
 import type { Parent } from '../../../parent/loop/parent.js'
 import { coreTimesOf } from '../../../system/processes/core-wait.js'
 import { statOf } from '../../../system/processes/stat.js'
 
-/** How many kids are read in one turn of the event loop. One takes about 50 us. */
+/** Limits the work per event loop turn. Reading one kid takes about 50 us. */
 const mostRead = 32
 
-/** What the system says of a process. */
+/** A process's resource usage. */
 export interface Usage {
   /** Resident memory in bytes. */
   readonly rss: number
-  /** Processor time since its start, in milliseconds. */
+  /** CPU time since the process started, in milliseconds. */
   readonly cpu: number
-  /** The part of one processor that it used since the last look, from 0 on; 2 for two processors. */
+  /** CPUs used since the previous sample: 0.5 is half a CPU, 2 is two. */
   readonly load: number
-  /** Processor time of its main thread, in milliseconds; undefined if the system does not tell. */
+  /** CPU time of the main thread in milliseconds; undefined if unavailable. */
   readonly mainCpu: number | undefined
-  /** For how many milliseconds its main thread has waited for a processor since its start; 0 if the system does not tell. */
+  /** Total milliseconds that the main thread has waited on the run queue; 0 if unavailable. */
   readonly waited: number
-  /** The part of the time since the last look for which it waited. */
+  /** The fraction of time since the previous sample that it spent on the run queue. */
   readonly wait: number
   readonly at: number
 }
 
 export class Processes {
-  /** This process; undefined if nothing is known. */
+  /** The parent's own usage; undefined if unavailable. */
   own: Usage | undefined
-  /** What is known of each kid. The one that was read last is the last one. */
+  /** The latest usage of each kid, least recently sampled first. */
   readonly #known = new Map<number, Usage | undefined>()
 
-  /** What is known of a kid; undefined if nothing is. */
+  /** A kid's latest usage; undefined if it has not been sampled. */
   of(kid: number): Usage | undefined {
     return this.#known.get(kid)
   }
@@ -43,7 +46,7 @@ export class Processes {
     return { rss: sum('rss'), load: sum('load'), wait: sum('wait') }
   }
 
-  /** Looks at this process and the next kids. */
+  /** Samples the parent and the next batch of kids. */
   look(parent: Parent): void {
     this.own = usageOf('self', this.own)
     const { kids } = parent.state
@@ -57,7 +60,10 @@ export class Processes {
   }
 }
 
-/** Reads one process. `before` is what was known of it. Returns undefined if it has gone, or if this is not Linux. */
+/**
+ * Reads one process. `previous` is its last sample. Returns undefined if it has exited, or if this
+ * is not Linux.
+ */
 function usageOf(pid: number | 'self', before?: Usage): Usage | undefined {
   const stat = statOf(pid)
   if (stat === undefined) return undefined

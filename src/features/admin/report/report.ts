@@ -1,4 +1,7 @@
-/** What the admin interface knows of a server, as plain data: the status, and what it has been since the start. Made a few times a second at most. */
+/**
+ * Builds the admin interface's reports as plain data: a server's status and history. Rebuilt at
+ * most a few times per second.
+ */
 
 import { performance } from 'node:perf_hooks'
 import type { State } from '../../../core/scoreboard.js'
@@ -18,26 +21,26 @@ import type { EventLoopHistory, EventLoopReport } from './event-loops.js'
 import { findingsOf } from './findings.js'
 import { machineOf } from './machine.js'
 
-/** How long, in milliseconds, a report is told to whoever asks. */
+/** How long a report is cached. */
 const lasts = 100
 
-/** How many connections are told at once. */
+/** The most connections that one response lists. */
 const mostConnections = 100
 
-/** How long, in milliseconds, to wait for what a kid says of its connections: it may be blocked. */
+/** How long to wait for a kid to describe its connections. It may be blocked. */
 const patience = 500
 
 export type ServerReport = ReturnType<typeof reportOf>
-/** A kid, with what the system says of its process. */
+/** A kid's status with its process's resource usage. */
 export type KidReport = ReturnType<typeof kidOf>
-/** A kid with its connections. */
+/** A kid's report with its connections. */
 export type KidInFull = Awaited<ReturnType<typeof kidInFull>>
-/** An option in force. */
+/** The effective value and origin of an option. */
 export type OptionReport = ReturnType<typeof optionsOf>[number]
 
-/** What servers of older releases do not report. */
+/** Fields that servers of older releases do not report. */
 interface RecentFields {
-  /** Where its configuration and code are. */
+  /** The projects that contain its configuration and code. */
   readonly projects?: readonly Project[]
   /** No kid is up, and none can start. `phase` is still `running`. */
   readonly failing?: boolean
@@ -54,7 +57,7 @@ export class Reports {
     this.#collected = collected
   }
 
-  /** The server as it is now, or was a moment ago. */
+  /** Returns the current report, which may be cached for a moment. */
   now(): ServerReport {
     const now = performance.now()
     if (this.#last === undefined || now - this.#madeAt >= lasts) {
@@ -65,7 +68,10 @@ export class Reports {
     return this.#last
   }
 
-  /** A text about the server, made once for each report: many clients may ask for the same. */
+  /**
+   * Caches a rendering of the current report under `name`, because many clients may request the
+   * same one.
+   */
   textOf(name: string, make: (report: ServerReport) => string): string {
     const report = this.now()
     const text = this.#texts.get(name) ?? make(report)
@@ -73,13 +79,13 @@ export class Reports {
     return text
   }
 
-  /** Something was changed, and whoever asks next wants to see it. */
+  /** Drops the cache after a change, so that the next request sees it. */
   forget(): void {
     this.#last = undefined
   }
 }
 
-/** A server. Times are in milliseconds since 1970. */
+/** Builds the server's report. Times are epoch milliseconds. */
 function reportOf(collected: Collected) {
   const { server, samples, history } = collected
   const { kids: kidStatuses, canary, ...status } = server.status()
@@ -97,7 +103,7 @@ function reportOf(collected: Collected) {
     crashes: collected.crashes.report,
   }
   return {
-    /** The option `name`; empty if it was not given. */
+    /** The `name` option; empty if unset. */
     name: server.options.name ?? '',
     /** The pid of the parent. */
     pid: process.pid,
@@ -109,30 +115,35 @@ function reportOf(collected: Collected) {
     ...recent,
     now,
     ...history,
-    /** The generation that serves. */
+    /** The current generation. */
     generation: state?.generations.current ?? 1,
-    /** Whether a reload is under way. Then `generation` is the new one, unless a canary runs beside it. */
+    /**
+     * Whether a reload is in progress. If so, `generation` is the new one, except during a canary.
+     */
     reloading: isReloading(state),
-    /** The new release that is being tried and the old one; null if there is no canary. */
+    /** The new and the old release of the canary; null if none is running. */
     canary: canaryReportOf(server, canary, kids),
-    /** The most kids that there may be now. */
+    /** The current limit on the number of kids. */
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
-    /** Clients of the admin interface that got no answer. */
+    /** Admin clients that got no response. */
     clients: { ...collected.clients },
-    /** What has passed between the program and all kids since the start; undefined without the option `messages`. */
+    /**
+     * Message traffic between the parent and all kids since startup; undefined without the
+     * `messages` option.
+     */
     messages: server.part(ServerMessages)?.traffic,
-    /** What happened in a second, on average over the last 1, 10 and 60 seconds. */
+    /** Rates per second, averaged over the last 1, 10 and 60 seconds. */
     rates: { 1: samples.rates(1), 10: samples.rates(10), 60: samples.rates(60) },
-    /** Undefined if the kids serve no requests, or none that they know of. */
+    /** Undefined if the kids do not record requests. */
     requests,
-    /** Undefined until it was looked at. Servers of older releases tell neither this nor what explains trouble. */
+    /** Undefined before the first sample. Older servers report neither this nor `findings`. */
     machine,
     findings: findingsOf({ now, requests, machine, failing }),
-    /** Since when connections wait in vain; 0 if none do. */
+    /** When the current overload began; 0 if there is none. */
     overloadedSince: timeOf(state?.overload.began),
-    /** Since when there is an overload that the log has told of: it lasts, or comes back. 0 if there is none. */
+    /** When the logged overload began, which is one that persists or recurs; 0 if there is none. */
     overloadToldSince: timeOf(server.part(Overloads)?.told?.since),
-    /** Resident bytes of the parent, and the part of one processor that it uses. */
+    /** The parent's RSS in bytes, and its CPU usage as a fraction of one CPU. */
     rss: samples.last?.rss ?? 0,
     load: samples.last?.load ?? 0,
     ...status,
@@ -152,38 +163,44 @@ function kidOf(collected: Collected, kid: KidStatus, epoch: number) {
   const [hold] = holdsOf(server, number)
   return {
     ...kid,
-    /** When it was spawned, in milliseconds since 1970. */
+    /** The spawn time in epoch milliseconds. */
     bornAt: Math.round(epoch + (server.parent?.actions.processOf(number)?.bornAt ?? 0)),
-    /** Resident memory in bytes; 0 if it is not known. */
+    /** RSS in bytes; 0 if unknown. */
     rss,
-    /** Processor time since its start, in milliseconds. */
+    /** CPU time since the kid started, in milliseconds. */
     cpu,
-    /** The part of one processor that it uses, from 0 to 1; more if it has several threads. */
+    /** CPU usage as a fraction of one CPU. It can exceed 1 with several threads. */
     load: Math.round(1_000 * load) / 1_000,
     ...eventLoopOf(eventLoops.get(number)),
-    /** When it took the oldest connection that it has in a slot, in milliseconds since 1970; 0 if it has none. */
+    /**
+     * When the kid accepted its oldest connection that holds a slot, in epoch milliseconds; 0 if
+     * there is none.
+     */
     oldest: hold === undefined ? 0 : Math.round(epoch + hold.since),
-    /** Undefined if the kid serves no requests, or none that it knows of. */
+    /** Undefined if the kid does not record requests. */
     requests: requests.of(number),
   }
 }
 
-/** Missing while the kid starts, if it is not one of ours, and in the reports of older releases. */
+/**
+ * `eventLoop` is missing while the kid starts, for third-party kids, and in reports of older
+ * releases.
+ */
 function eventLoopOf(history: EventLoopHistory | undefined): { eventLoop?: EventLoopReport } {
   return history === undefined ? {} : { eventLoop: history.report }
 }
 
-/** Asks the kid, too. */
+/** Extends a kid's report with details that are queried from the kid itself. */
 export async function kidInFull(server: Preforker, kid: KidReport) {
   const { number, pid } = kid
   const told = await server.connectionsOf(number, patience)
   return {
     ...kid,
-    /** Bytes of memory that only this process has; 0 if they are not known. */
+    /** Private memory in bytes; 0 if unknown. */
     ownMemory: pid === undefined ? 0 : (ownBytes(pid) ?? 0),
     connections: connectionsOf(server, number, told?.clients),
     detachedConnections: told?.detached ?? [],
-    /** Only with the option `messages`. */
+    /** Only with the `messages` option. */
     messages: server.part(ServerMessages)?.channels.get(number)?.traffic,
   }
 }
@@ -192,24 +209,27 @@ export async function kidInFull(server: Preforker, kid: KidReport) {
 export function oldestConnections(server: Preforker, { kids }: ServerReport) {
   const holding = kids.filter(({ oldest }) => oldest > 0)
   holding.sort((one, other) => one.oldest - other.oldest)
-  // The connections of other kids are younger than these.
+  // The remaining kids can only have younger connections.
   const all = holding.slice(0, mostConnections).flatMap(({ number }) =>
-    // Only the kid itself knows its clients.
+    // Omit `clients`, which only the kid itself knows.
     connectionsOf(server, number).map(({ clients: _, ...each }) => ({ kid: number, ...each })),
   )
   return all.sort((one, other) => one.since - other.since).slice(0, mostConnections)
 }
 
-/** The connections that a kid has in slots, the oldest first. Those that it accepted by one order stand together. */
+/** A kid's connections that hold slots, oldest first, grouped by the order that accepted them. */
 function connectionsOf(server: Preforker, number: number, told: ToldConnections['clients'] = []) {
   const epoch = Date.now() - performance.now()
   return holdsOf(server, number).map(({ seq, count, since, label }) => ({
     count,
-    /** In milliseconds since 1970. */
+    /** Epoch milliseconds. */
     since: Math.round(epoch + since),
-    /** What the kid says of them; empty if it says nothing. */
+    /** The label that the kid has set; empty if there is none. */
     label: orDoing(server.parent, number, label),
-    /** As the kid names them. It may name more than the parent knows of: it answers a moment later. */
+    /**
+     * The clients as the kid describes them. It replies a moment later, so it may list more than
+     * the parent knows of.
+     */
     clients: told
       .filter((client) => client.seq === seq)
       .slice(0, count)
@@ -221,7 +241,7 @@ function holdsOf({ parent }: Preforker, number: number) {
   return parent?.state.kids.get(number)?.holds ?? []
 }
 
-/** The options in force, in the order of the docs. */
+/** The effective options, in the order of the manual. */
 export function optionsOf({ options, service }: Preforker) {
   return textNames
     .filter((name) => name in options)
@@ -232,7 +252,7 @@ export function optionsOf({ options, service }: Preforker) {
       return {
         name,
         value: value === undefined || value === null ? unset : kind.write(value),
-        /** Where it comes from: a flag, the environment, a file, or the default; empty if the server was not told. */
+        /** A flag, the environment, a file or the default; empty if the server does not know. */
         origin: service?.originOf(name) ?? '',
       }
     })

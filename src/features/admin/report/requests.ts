@@ -1,29 +1,29 @@
-/** How many requests a server answers, and how fast, over the last seconds. Fed once a second. */
+/** A server's request rate and latency over the last seconds, from one sample per second. */
 
 import type { Scoreboard } from '../../scoreboard/in-parent.js'
 import type { RequestBook, RequestRecords } from '../../scoreboard/parent/request-records.js'
 import { answered, percentile, RequestSums } from '../../scoreboard/parent/request-sums.js'
 
-/** Over how many seconds rates and times are told, and at most. */
+/** The default and the longest window for rates and latencies. */
 const lately = 10
 const longest = 60
 
-/** The requests of a server that speaks HTTP or SCGI. */
+/** Request figures of a server that speaks HTTP or SCGI. */
 export type RequestsReport = NonNullable<ReturnType<Requests['report']>>
-/** With those that failed or were slow, whose paths may hold tokens. */
+/** The figures plus the failed and slow requests, whose paths may contain tokens. */
 export type RequestsInFull = RequestsReport & RequestRecords
 
 export class Requests {
-  /** The first one is from before the first request. */
+  /** The first sample is a zero baseline from before the first request. */
   readonly #looks = [{ at: Date.now(), sums: new RequestSums() }]
-  /** How many requests each kid has answered, and in the last second. */
+  /** Each kid's total requests, and its rate in the last second. */
   #ofKids = new Map<number, { total: number; perSecond: number }>()
   #book: RequestBook | undefined
 
   /** Takes a sample. */
   look(scoreboard: Scoreboard): void {
     const found = scoreboard.sums()
-    // No kid notes requests.
+    // No kid records requests.
     if (found === undefined) return
     const { sums } = found
     this.#book = scoreboard.book
@@ -39,17 +39,20 @@ export class Requests {
     }
   }
 
-  /** The requests of a kid; undefined if it does not note them. */
+  /** A kid's request counts; undefined if it does not record requests. */
   of(kid: number) {
     return this.#ofKids.get(kid)
   }
 
-  /** The newest sums; undefined if no kid notes requests. */
+  /** The latest totals; undefined if no kid records requests. */
   get sums(): RequestSums | undefined {
     return this.#looks.length > 1 ? this.#looks.at(-1)?.sums : undefined
   }
 
-  /** The requests of the last seconds, or since the start if that is less; undefined if no kid notes any. */
+  /**
+   * Figures for the last `seconds`, or since startup if that is shorter; undefined if no kid
+   * records requests.
+   */
   report(seconds = lately) {
     const last = this.#looks.at(-1)
     const first = this.#looks.at(-1 - seconds) ?? this.#looks[0]
@@ -64,16 +67,16 @@ export class Requests {
       return found === undefined ? null : rounded(found)
     }
     return {
-      /** Those that were answered since the start. */
+      /** Requests answered since startup. */
       total,
-      /** The following are those of the last seconds. */
+      /** The rate and the percentiles cover only the window. */
       perSecond: time > 0 ? rounded(count / time) : 0,
-      /** Half of them took no longer, and 99 % of them, in milliseconds; null if there were none. */
+      /** Latency percentiles in milliseconds; null if there were no requests. */
       p50: lasted(0.5),
       p99: lasted(0.99),
-      /** Those that were answered with a status from 500 on, since the start. */
+      /** Responses with a 5xx status since startup. */
       errors5xx: sums.answers[4] ?? 0,
-      /** Their part of the requests of the last seconds, from 0 to 1. */
+      /** The fraction of 5xx responses in the window, from 0 to 1. */
       shareOf5xx: count > 0 ? Math.round((1_000 * errors) / count) / 1_000 : 0,
     }
   }

@@ -1,14 +1,16 @@
-/** The history of a server: a sample for each of the last 600 seconds, and for each minute of a day. Rates are made from them. */
+/**
+ * A server's time series: one sample for each of the last 600 seconds, and one for each minute of
+ * the last day. Rates are derived from them.
+ */
 
 import type { State } from '../../../core/scoreboard.js'
 import { shownStates } from '../../../parent/server/status.js'
 import type { Processes } from './processes.js'
 import type { RequestsReport } from './requests.js'
 
-/** How many samples are kept: in 10 minutes, and in a day. The latter take 1.5 MB. */
+/** Enough samples for 10 minutes and for a day. A day's samples take 1.5 MB. */
 const mostSeconds = 600
 const mostMinutes = 1_440
-/** How many seconds are one minute. */
 const minute = 60
 
 export type Sample = ReturnType<typeof sampleOf>
@@ -17,7 +19,10 @@ export class Samples {
   readonly #seconds: Sample[] = []
   readonly #minutes: Sample[] = []
   #untilMinute = minute
-  /** The most connections that waited since the start, and the most kids that were neither idle nor starting, among the samples. */
+  /**
+   * The highest sampled values since startup: waiting connections, and kids that were neither idle
+   * nor starting.
+   */
   readonly peaks = { waiting: 0, active: 0 }
 
   /** The newest sample. */
@@ -25,7 +30,10 @@ export class Samples {
     return this.#seconds.at(-1)
   }
 
-  /** Adds the sample of a second. `requestsOf` tells the requests of the last so many seconds. */
+  /**
+   * Adds one second's sample. `requestsOver` returns the request figures for a window of that many
+   * seconds.
+   */
   add(sample: Sample, requestsOf: (seconds: number) => Sample['requests']): void {
     this.#seconds.push(sample)
     if (this.#seconds.length > mostSeconds) this.#seconds.shift()
@@ -39,18 +47,18 @@ export class Samples {
     if (this.#minutes.length > mostMinutes) this.#minutes.shift()
   }
 
-  /** The samples after a time in milliseconds since 1970, the oldest first. */
+  /** The samples after `at` (epoch milliseconds), oldest first. */
   since(at: number, per: string | null): Sample[] {
     const all = per === 'minute' ? this.#minutes : this.#seconds
     return all.filter((sample) => sample.at > at)
   }
 
-  /** The mean of a number over the last so many seconds. */
+  /** The mean of a sampled value over the last `seconds`. */
   mean(seconds: number, of: (sample: Sample) => number): number {
     return mean(this.#seconds.slice(-seconds), of)
   }
 
-  /** Events a second: on average over the last so many seconds, or over the time since the start if that is shorter. */
+  /** Events per second, averaged over the last `seconds`, or since startup if that is shorter. */
   rates(seconds: number) {
     const { last } = this
     const first = this.#seconds.at(-1 - seconds) ?? this.#seconds[0]
@@ -67,7 +75,7 @@ export class Samples {
   }
 }
 
-/** A server at one moment. The counters are those since the start. */
+/** A snapshot of the server. Counters are totals since startup. */
 export function sampleOf(
   { counters, kids }: State,
   waiting: number,
@@ -78,24 +86,24 @@ export function sampleOf(
   const { rss = 0, load = 0, wait = 0 } = processes.own ?? {}
   const ofKids = processes.total()
   return {
-    /** In milliseconds since 1970. */
+    /** Epoch milliseconds. */
     at: Date.now(),
     ...{ accepted, done, shed, lost },
     gaveUp,
-    /** Connections that kids have now, parked and detached ones included. */
+    /** Connections that kids hold now, including parked and detached ones. */
     held: accepted - done - cut - skipped - lost,
     states: shownStates(kids.values()),
-    /** Connections that wait in the backlogs, or in the queues of kids. */
+    /** Connections that wait in the backlogs or in the kids' queues. */
     waiting,
-    /** Resident bytes of the parent and of all kids together. */
+    /** RSS in bytes, of the parent and of all kids together. */
     rss,
     kidsRss: ofKids.rss,
-    /** The part of one processor that the parent, and all kids together, have used in the last second. */
+    /** CPUs used in the last second, by the parent and by all kids together. */
     load,
     kidsLoad: ofKids.load,
-    /** How many processors they would have used beside these if they were free. */
+    /** How many more CPUs they would have used if any had been free. */
     missed: ofKids.wait + wait,
-    /** Those of the last second; undefined if no kid notes requests. */
+    /** Request figures for the last second; undefined if no kid records requests. */
     requests,
   }
 }
@@ -104,7 +112,10 @@ function mean(samples: readonly Sample[], of: (sample: Sample) => number): numbe
   return samples.reduce((sum, sample) => sum + of(sample), 0) / samples.length
 }
 
-/** The last one, with the most that waited or were held at once, and the mean use of the processors. */
+/**
+ * Aggregates a minute: the last sample, with the peaks of `waiting` and `held` and the mean CPU
+ * usage.
+ */
 function minuteOf(samples: readonly Sample[]): Sample {
   const highest = (name: 'waiting' | 'held') => Math.max(...samples.map((sample) => sample[name]))
   return {
