@@ -1,41 +1,50 @@
-/** Guards the listeners: kids share them, and a change by one affects all. Checks each once a second, and repairs it. */
+/**
+ * Detects and repairs tampering with the listeners. Kids share them, so one kid's change affects
+ * all. Each is checked once per second.
+ */
 
 import type { Meddled } from '../../core/events.js'
 import { type ListenerLook, meddlingsWith } from '../../core/listeners/meddling.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { lookAt, mend } from './system/mending.js'
 
-/** A listener, and how it should be. */
+/** A listener and its expected state. */
 interface Guarded {
   readonly listener: Listener
   wanted: ListenerLook
 }
 
 interface Settings {
-  /** False for servers that accept by themselves. Then only a shutdown is repaired. */
+  /** False for servers that accept without orders. Then only a shutdown is repaired. */
   readonly commanded: boolean
-  /** The backlog from the options, used if the kernel does not report the real one. */
+  /** The `backlog` option, used if the kernel does not report the real value. */
   readonly backlog: number
 }
 
 export class Guard {
   readonly #settings: Settings
-  /** By number, without those that could not be repaired: that is reported only once. */
+  /**
+   * Indexed by listener number. A listener that could not be repaired is removed, so that it is
+   * reported only once.
+   */
   readonly #guarded: Guarded[] = []
 
-  /** Call this before a kid has the listeners. */
+  /** Create this before any kid has the listeners. */
   constructor(listeners: readonly Listener[], settings: Settings) {
     this.#settings = settings
     for (const [number, listener] of listeners.entries()) this.opened(number, listener)
   }
 
-  /** A listener was opened, perhaps again. */
+  /** Records the expected state of a listener that was opened or reopened. */
   opened(number: number, listener: Listener): void {
     const wanted = { ...lookAt(listener), backlog: backlogOf(listener, this.#settings.backlog) }
     this.#guarded[number] = { listener, wanted }
   }
 
-  /** Checks all `open` listeners, with a few system calls each, and repairs them. */
+  /**
+   * Checks and repairs each listener for which `isOpen` is true, with a few system calls per
+   * listener.
+   */
   look(open: (listener: number) => boolean): Meddled[] {
     const { commanded } = this.#settings
     return this.#guarded.flatMap((guarded, number) => {
@@ -44,7 +53,8 @@ export class Guard {
       const found = lookAt(listener)
       const done = meddlingsWith(found, wanted, commanded)
       if (done.length === 0) {
-        // If a change cannot be seen, set the backlog again each time. But only for sockets that we have opened.
+        // If the backlog cannot be read, set it again on every check, but only on sockets that we
+        // opened.
         const unseen = commanded && found.backlog < 0 && listener.file !== undefined
         if (unseen) mend(listener, 'backlog', wanted)
         return []
@@ -52,14 +62,18 @@ export class Guard {
       const codes = done.map((one) => mend(listener, one, wanted))
       const code = codes.find((each) => each !== undefined)
       if (code !== undefined) delete this.#guarded[number]
-      // The system may now allow less than at the start. Remember that, or it would be found again every second.
+      // The system limit may have dropped since startup. Accept the new value, or it would be
+      // reported every second.
       guarded.wanted = { ...wanted, backlog: backlogOf(listener, wanted.backlog) }
       return [{ listener: number, done, code }]
     })
   }
 }
 
-/** How many connections the backlog may hold, after the kernel has limited it; `otherwise` if that is not reported. */
+/**
+ * The effective backlog after the kernel has capped it, or `fallback` if the kernel does not report
+ * it.
+ */
 function backlogOf(listener: Listener, otherwise: number): number {
   const { backlog } = lookAt(listener)
   return backlog < 0 ? otherwise : backlog

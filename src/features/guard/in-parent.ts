@@ -1,4 +1,6 @@
-/** Repairs listeners that a kid has changed. Kids share them, so a change by one affects all. */
+/**
+ * Repairs listeners that a kid has tampered with. Kids share them, so one kid's change affects all.
+ */
 
 import type { Meddled, Meddling } from '../../core/events.js'
 import { SystemError } from '../../errors.js'
@@ -28,14 +30,14 @@ attachToServers((server) => {
       const address = listener === undefined ? '' : formatListenAddress(listener.address)
       server.announcer.write(meddlingLine(news, address))
       if (news.code === undefined) return
-      // The listener is lost, so stop: a restart opens a new one.
+      // The listener cannot be repaired, so stop the server. A restart opens a new one.
       const why = 'a kid shut it down, so the server is stopping'
       server.life.fail(new SystemError(`listening again at ${address}`, news.code, why))
     },
   }
 })
 
-/** Says what was done to a listener, and what came of it. */
+/** Formats the log line for a tampered listener: what changed, and whether it was repaired. */
 function meddlingLine({ done, code }: Meddled, address: string): LogLine {
   const what = done.map((each) => whatWasDone[each] ?? `had its ${each} changed`).join(', ')
   const end = code === undefined ? 'this was repaired' : 'this cannot be repaired'
@@ -43,7 +45,7 @@ function meddlingLine({ done, code }: Meddled, address: string): LogLine {
   return ['error', { done, code }, text]
 }
 
-/** What was done to a listener, in words that follow "it". Otherwise an option has another value. */
+/** Descriptions that follow "it". All other kinds of tampering are changed socket options. */
 const whatWasDone: { readonly [done in Meddling]?: string } = {
   shut: 'was shut down, and waiting clients were reset',
   blocking: 'was set to blocking mode',

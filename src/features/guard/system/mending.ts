@@ -1,4 +1,7 @@
-/** Checks a listener that other processes share, and repairs what they have changed. The parent uses it once a second. */
+/**
+ * Reads the state of a shared listener, and repairs what other processes have changed. The parent
+ * calls this once per second.
+ */
 
 import type { Meddling } from '../../../core/events.js'
 import type { ListenerLook } from '../../../core/listeners/meddling.js'
@@ -9,18 +12,19 @@ import { type Listener, waiting } from '../../../system/sockets/listeners.js'
 const EINVAL = negated('EINVAL')
 
 interface Repair {
-  /** The present value. A negated errno if the system does not report it. */
+  /** Returns the current value, or a negated errno if the system does not report it. */
   look(listener: Listener): number
-  /** Sets the value that is wanted. */
+  /** Restores the expected value. */
   mend(listener: Listener, wanted: ListenerLook): Result
 }
 
 /**
- * What any process can change for all that share a listener, and clients notice. The order is that of the repairs. With
- * `user`, kids are refused some other options (src/native/filter.c).
+ * The properties of a shared listener that any process can change and that clients notice, in the
+ * order of repair. With the `user` option, kids are denied some other socket options
+ * (src/native/filter.c).
  *
- * No SO_RCVTIMEO here, though it would end an accept that hangs: accepted connections inherit it on Linux, and reads in
- * programs and in kids in other languages would fail with EAGAIN.
+ * SO_RCVTIMEO is not used, although it would end a blocked accept: on Linux accepted connections
+ * inherit it, and reads in programs and in kids in other languages would fail with EAGAIN.
  */
 const repairs: Readonly<Record<Meddling, Repair>> = {
   shut: {
@@ -51,20 +55,20 @@ const repairs: Readonly<Record<Meddling, Repair>> = {
   },
 }
 
-/** The present state of a listener. Never throws. */
+/** Reads the current state of a listener. Never throws. */
 export function lookAt(listener: Listener): ListenerLook {
   const values = Object.entries(repairs).map(([name, { look }]) => [name, look(listener)])
   return Object.fromEntries(values)
 }
 
-/** Repairs a change. Returns the name of an errno if that is impossible. Never throws. */
+/** Reverts one change. Returns the errno name if that fails. Never throws. */
 export function mend(listener: Listener, done: Meddling, wanted: ListenerLook): string | undefined {
   const result = repairs[done].mend(listener, wanted)
   return result < 0 ? errnoName(result) : undefined
 }
 
 /**
- * If the system chose the port, the port is free after the listener was shut down. Listening again may give another port.
+ * A shutdown releases a port that the system chose, so listening again may bind a different one.
  */
 function isWhereItWas({ fd, address }: Listener): boolean {
   if (address.kind === 'unix') return true
@@ -72,9 +76,9 @@ function isWhereItWas({ fd, address }: Listener): boolean {
   return typeof found === 'object' && found.host === address.host && found.port === address.port
 }
 
-/** For how many seconds closing a connection may wait; -1 if it never waits. */
+/** The SO_LINGER timeout in seconds, or -1 if it is off. */
 function lingerOf({ fd }: Listener): number {
-  // As in C: whether it is on, and the seconds.
+  // struct linger: l_onoff and l_linger.
   const linger = new Int32Array(2)
   const length = binding.readOption(fd, 'SO_LINGER', new Uint8Array(linger.buffer))
   if (length < 0) return length
@@ -83,15 +87,17 @@ function lingerOf({ fd }: Listener): number {
 }
 
 /*
- * Repairs the same socket, so that the kids have it back too. After a shutdown, Linux keeps an explicit port for the socket
- * and refuses a second bind (EINVAL). If the system chose the port, the socket must be bound again, unless another socket
- * has the port by now. A Unix socket cannot be repaired.
+ * Repairs the socket in place, so that the kids' copies work again too. After a shutdown, Linux
+ * keeps an explicit port reserved for the socket and rejects a second bind with EINVAL. A port that
+ * the system chose must be bound again, which fails if another socket has taken it. A Unix socket
+ * cannot be repaired.
  */
 function listenAgain(listener: Listener, { backlog }: ListenerLook): Result {
   const { address, fd } = listener
   if (address.kind === 'tcp') {
-    // A kid may have connected the socket elsewhere, or shut it down again after it stopped listening. Linux remembers the
-    // latter: every connection accepted later would seem to have ended before its client sent anything. This clears both.
+    // A kid may have connected the socket elsewhere, or shut it down again after it stopped
+    // listening. Linux remembers that shutdown, and every connection accepted later would read EOF
+    // at once. Disconnecting clears both.
     binding.disconnect(fd)
     const bound = binding.bindTcp(fd, address.host, address.port)
     if (bound < 0 && bound !== EINVAL) return bound
