@@ -1,13 +1,15 @@
-/** Hooks: the functions of a configuration, called when the events of the same names happen. */
+/**
+ * Hooks: functions from the configuration that are called on the server events of the same name.
+ */
 
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
 import type { Hooks } from '../../options/registry.js'
 
 /**
- * Calls the hooks at the emitter's events: `onReady` at `ready`, and so on. If a hook throws or rejects, the error is
- * logged and changes nothing. The server does not wait for hooks. Returns a function that removes them, for a reload with
- * other hooks.
+ * Registers each hook on its event: `onReady` on `ready`, and so on. If a hook throws or rejects,
+ * the error is only logged. The server does not wait for hooks. Returns a function that removes
+ * them, for a reload that changes the hooks.
  */
 export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): () => void {
   const attached: [event: string, listener: (told?: unknown) => void][] = []

@@ -1,4 +1,4 @@
-/** Hooks: functions of a configuration, which a reload may replace. */
+/** Hooks: event callbacks from the configuration, which a reload may replace. */
 
 import { attachToServers } from '../../parent/server/preforker.js'
 import { attachHooks } from './hooks.js'
