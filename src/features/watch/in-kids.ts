@@ -1,4 +1,4 @@
-/** Tells the parent what this process loads, for `--watch`. */
+/** Reports the files that this kid loads to the parent, for `--watch`. */
 
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'

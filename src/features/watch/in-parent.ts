@@ -9,24 +9,25 @@ import { openFilesOf } from '../../system/processes/proc.js'
 import { parseLoaded, reportsName, versionOf } from './loaded-files.js'
 import { Watching } from './watching.js'
 
-/** How many files of a generation count. Its kids could name others without end. */
+/** The most files to track per generation, because kids could report any number. */
 const mostFiles = 10_000
 
 attachToServers((server) => {
-  /** What the kids of each generation have loaded, or have looked for in vain. */
+  /** The files that each generation's kids have loaded or failed to find. */
   const loaded = new Map<number, Set<string>>()
   let watching: Watching | undefined
 
   const polls = (why: string) =>
     server.log.warn(`--watch looks for changes only once a second: ${why}`)
   const changed = (path: string) => {
-    // A kid has named it, and may have put anything there.
+    // The path comes from a kid, so it may contain anything.
     server.log.info(`${escapeUnseen(path)} has changed`)
-    // A developer wants to see the change at once, errors included. If it fails, the log says why.
+    // Force the reload, because a developer wants to see the change at once, errors included. A
+    // failure is logged.
     void server.service?.reload({ force: true }).catch(() => {})
   }
 
-  /** Watches the files that matter with the present options. Only a service reloads by itself. */
+  /** Updates the watched files for the current options. Only a service reloads by itself. */
   const update = () => {
     const { options, parent, isEnding, service } = server
     if (isEnding || parent === undefined || service === undefined) return
@@ -38,14 +39,15 @@ attachToServers((server) => {
     const { serves, watch: added } = options
     const served = serves.kind === 'handler' || serves.kind === 'app' ? [serves.path] : []
     const written = ownFilesOf(options).flatMap(({ path }) => [path, `${path}.old`])
-    // Standard output and standard error may go to files too.
+    // stdout and stderr may be redirected to files too.
     const outputs = openFilesOf('self').filter(([fd]) => fd === 1 || fd === 2)
     const wishes = {
       directories: added,
       files: [...served, ...added, ...service.files()],
       except: [...written, ...outputs.map(([, file]) => file)],
     }
-    // The last generation may have failed. Then its files are those to mend.
+    // Also watch the latest generation's files: if it failed, those are the ones that will be
+    // fixed.
     const { current, last } = parent.state.generations
     for (const each of loaded.keys()) if (each !== current && each !== last) loaded.delete(each)
     watching ??= new Watching(changed, polls)
@@ -60,7 +62,7 @@ attachToServers((server) => {
       if (file === undefined || known.has(file.path) || known.size >= mostFiles) continue
       known.add(file.path)
       watching?.add([file.path])
-      // It may have changed after the kid had looked, as in the middle of a git checkout.
+      // The file may have changed after the kid read it, e.g. in the middle of a git checkout.
       const now = versionOf(file.path)
       if (now && file.version !== undefined && now !== file.version) watching?.note(file.path)
     }
@@ -72,11 +74,12 @@ attachToServers((server) => {
       if (options.watch === undefined || !isOwn(options.serves)) return undefined
       return {
         ...linesOfKid('loadedFd', (lines) => hear(numbers.generation, lines), open),
-        // Node.js reads this before the kid can. The kid hides it from the handler.
+        // Node.js reads this variable before any kid code runs. The kid then hides it from the
+        // handler.
         env: () => ({ [reportsName]: '1' }),
       }
     },
-    /** From now on every change counts. */
+    /** Start watching once the server is ready. */
     ready: update,
     close: () => void watching?.close(),
   }

@@ -1,19 +1,25 @@
-/** The lines in which a kid names the files that it loads. Only with the option `watch`. */
+/** The line format in which a kid reports the files that it loads. Only with the `watch` option. */
 
 import { statSync } from 'node:fs'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
-/** If this variable is set, Node.js tells `process.send` which files it loads, and which it looks for in vain. */
+/**
+ * If this variable is set, Node.js reports through `process.send` which files it loads or fails to
+ * find.
+ */
 export const reportsName = 'WATCH_REPORT_DEPENDENCIES'
 
-/** A file as a kid has found it. */
+/** A file and its version at the time when a kid loaded it. */
 export interface LoadedFile {
   readonly path: string
-  /** As `versionOf`. */
+  /** See `fileVersion`. */
   readonly version: string | undefined
 }
 
-/** Changes whenever somebody writes or replaces the file. Empty if there is none; undefined if this process may not know. */
+/**
+ * A string that changes whenever the file is written or replaced. Empty if the file is missing;
+ * undefined if it is inaccessible.
+ */
 export function versionOf(path: string): string | undefined {
   try {
     const found = statSync(path, { throwIfNoEntry: false })
@@ -23,15 +29,18 @@ export function versionOf(path: string): string | undefined {
   }
 }
 
-/** Writes the line of a file. */
+/** Formats the line for one file. */
 export function formatLoaded({ path, version }: LoadedFile): string {
   const known = version === undefined ? '' : ` ${version}`
   return `${pathToFileURL(path).href}${known}\n`
 }
 
-/** Reads a line, without its newline. Returns undefined if it names no file: a kid may say anything. */
+/**
+ * Parses a line without its newline. Returns undefined if it is invalid, because kids are not
+ * trusted.
+ */
 export function parseLoaded(line: string): LoadedFile | undefined {
-  // A URL that is none costs 5 us, and a kid can write 65,536 lines at once.
+  // Check cheaply first: an invalid URL costs 5 us, and a kid can write 65,536 lines at once.
   if (!line.startsWith('file:///')) return undefined
   const [address = '', version] = line.split(' ')
   try {

@@ -1,10 +1,10 @@
-/** The option for reloads when a file changes. */
+/** The `watch` option, which reloads when a file changes. */
 
 import { type Kind, path } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-/** What counts beside the files that kids load: paths, none for `on`. */
+/** Extra paths to watch besides the files that kids load; empty for `on`. */
 const watched: Kind<boolean | string | readonly string[], readonly string[] | undefined> = {
   placeholder: '[PATH]',
   hasOff: true,

@@ -1,57 +1,64 @@
-/** `preforkd --watch`: reports when one of some files has changed, or a file in one of some folders. */
+/**
+ * The file watcher of `preforkd --watch`: reports changes to given files, or to files in given
+ * folders.
+ */
 
 import { existsSync, readdirSync, readlinkSync, watch } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import { isRemote, poll } from './polling.js'
 
-/**
- * How long, in milliseconds, to wait after the last change before reporting it. An editor changes several files at once.
- */
+/** Changes are debounced, because an editor saves several files at once. */
 const quiet = 100
-/** The largest number of watched directories. Each costs one of the user's inotify watches. */
+/** Each watched directory uses one of the user's inotify watches. */
 const mostDirectories = 1_000
-/** How many directories on the way to a file may be missing. */
+/** How many missing ancestor directories a file may have. */
 const mostMissing = 20
 
-/** What the user has none left of, by the error of inotify(7). */
+/** The exhausted resource for each inotify(7) error. */
 const spent: Readonly<Record<string, string>> = {
   EMFILE: 'the inotify instance limit was reached (fs.inotify.max_user_instances)',
   ENOSPC: 'the inotify watch limit was reached (fs.inotify.max_user_watches)',
 }
 
 export interface WatchWishes {
-  /** All files below these directories count, except in node_modules and in names that begin with a dot. */
+  /** Directories to watch recursively, except for node_modules and names that begin with a dot. */
   readonly directories: readonly string[]
-  /** Files that count wherever they are, and with them the symbolic links that lead to them. */
+  /** Individual files to watch, including the symlinks on their paths. */
   readonly files: readonly string[]
-  /** Files that never count, because the server itself writes them. */
+  /** Files to ignore, because the server itself writes them. */
   readonly except: readonly string[]
 }
 
 /**
- * Watches each directory by itself, because the recursive mode of fs.watch also walks into node_modules. Editors replace
- * files, so the directories of single files are watched, not the files.
+ * Watches each directory separately, because the recursive mode of fs.watch also walks
+ * node_modules. Editors replace files on save, so a single file is watched through its directory.
  */
 export class Watching {
   readonly #changed: (path: string) => void
   #wishes: WatchWishes = { directories: [], files: [], except: [] }
   #files: ReadonlySet<string> = new Set()
-  /** As `add` got them. */
+  /** The files passed to `add`. */
   readonly #loaded = new Set<string>()
-  /** The directories that some of them lack, until it was told that they have come. */
+  /** Missing directories of loaded files, until their creation has been reported. */
   #missing = new Set<string>()
   #watchers = new Map<string, { look?(): void; close(): void }>()
   #timer: NodeJS.Timeout | undefined
   #first = ''
   #polls: (why: string) => void
 
-  /** `changed` gets the first path of each group of changes. `polls` gets the reason if the kernel does not tell of all. */
+  /**
+   * `onChange` receives the first path of each burst of changes. `onPollingFallback` receives the
+   * reason if polling is needed.
+   */
   constructor(changed: (path: string) => void, polls: (why: string) => void = () => {}) {
     this.#changed = changed
     this.#polls = polls
   }
 
-  /** From now on only these count, and those of `loaded` as with `add`. No change is missed meanwhile. */
+  /**
+   * Replaces the watched set with `targets` and the `loaded` files (see `add`). No change is missed
+   * during the switch.
+   */
   begin(wishes: WatchWishes, loaded: Iterable<Iterable<string>> = []): void {
     const [before, missed] = [this.#watchers, this.#missing]
     this.#watchers = new Map()
@@ -62,7 +69,7 @@ export class Watching {
     for (const file of this.#files) this.#watch(dirname(file))
     for (const directory of wishes.directories) this.#watchTree(directory)
     for (const files of loaded) this.add(files)
-    // The new watchers cannot know what has come just before they began.
+    // The new watchers cannot see directories that were created just before they started.
     for (const directory of missed) this.#noteIfCome(directory)
     for (const watcher of before.values()) {
       watcher.look?.()
@@ -71,8 +78,8 @@ export class Watching {
   }
 
   /**
-   * These files count from now on, also if they are not there yet. If one only goes, that is no change: programs write
-   * modules, load them and remove them.
+   * Watches these files, even if they do not exist yet. Deleting one does not count as a change,
+   * because some programs write a module, load it and delete it.
    */
   add(files: Iterable<string>): void {
     for (const file of files) {
@@ -90,7 +97,7 @@ export class Watching {
     }
   }
 
-  /** Reports a file, as if its change had been seen. */
+  /** Reports a change to `path`, after the debounce delay. */
   note(path: string): void {
     if (this.#timer === undefined) this.#first = path
     clearTimeout(this.#timer)
@@ -100,12 +107,12 @@ export class Watching {
     }, quiet)
   }
 
-  /** How many directories are watched. */
+  /** The number of watched directories. */
   get directories(): number {
     return this.#watchers.size
   }
 
-  /** Stops watching. What was not reported yet never is. */
+  /** Stops watching and discards unreported changes. */
   close(): void {
     clearTimeout(this.#timer)
     for (const watcher of this.#watchers.values()) watcher.close()
@@ -122,7 +129,7 @@ export class Watching {
         }
       }
     } catch {
-      // It is a file, or it is gone.
+      // The path is a file, or it is gone.
       this.#forget(directory)
     }
   }
@@ -140,12 +147,12 @@ export class Watching {
       }
     } catch (error) {
       why = spent[(error as NodeJS.ErrnoException).code ?? '']
-      // If the directory is gone, or may not be read, development can go on without it.
+      // A directory that is gone or unreadable is simply not watched.
       if (why === undefined) return
     }
     this.#watchers.set(directory, poll(directory, onEvent))
     this.#polls(why)
-    // Once is enough.
+    // Warn only once.
     this.#polls = () => {}
   }
 
@@ -153,7 +160,7 @@ export class Watching {
     const path = name === null ? directory : join(directory, name)
     if (this.#missing.has(path)) this.#noteIfCome(path)
     if (!this.#counts(path)) return
-    // It may be a new directory.
+    // The path may be a new directory.
     if (this.#isBelow(path)) this.#watchTree(path)
     this.note(path)
   }
@@ -187,17 +194,17 @@ function isLeftOut(name: string): boolean {
   return name === 'node_modules' || basename(name).startsWith('.')
 }
 
-/** How many symbolic links Linux follows in one path. */
+/** The most symlinks that Linux follows in one path. */
 const mostLinks = 40
 
 /**
- * A path, the symbolic links on the way, and the file itself. A deploy may switch one of the links: `current` in
- * /srv/shop/current/handler.js, or `..data` in a volume of Kubernetes.
+ * Returns the path, each symlink along it, and the resolved file. A deploy may switch any of those
+ * links: `current` in /srv/shop/current/handler.js, or `..data` in a Kubernetes volume.
  */
 export function wayTo(path: string): string[] {
   const way = [path]
   let rest = path
-  /** How much of it was looked at. */
+  /** The end of the prefix that has been checked. */
   let end = 0
   for (let links = 0; end < rest.length && links < mostLinks; ) {
     const next = rest.indexOf(sep, end + 1)
@@ -209,7 +216,7 @@ export function wayTo(path: string): string[] {
       links++
       end = 0
     } catch {
-      // It is no link, or not there at the moment.
+      // The prefix is not a symlink, or does not exist right now.
     }
   }
   return [...new Set(way)]

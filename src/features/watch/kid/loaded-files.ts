@@ -1,4 +1,4 @@
-/** Tells the parent which files this process loads, and which it looks for in vain. Used with `--watch`. */
+/** Reports to the parent which files this kid loads or fails to find. Used with `--watch`. */
 
 import * as modules from 'node:module'
 import { isAbsolute, sep } from 'node:path'
@@ -6,16 +6,19 @@ import { fileURLToPath } from 'node:url'
 import { write } from '../../../system/descriptors.js'
 import { formatLoaded, reportsName, versionOf } from '../loaded-files.js'
 
-/** Packages do not change while somebody develops. The path of one that is linked has no such folder. */
+/**
+ * Installed packages do not change during development. A linked package's real path is outside
+ * node_modules.
+ */
 const packages = `${sep}node_modules${sep}`
 
 type Send = (message: Readonly<Record<string, unknown>>) => void
 type Resolve = (specifier: string, context: unknown, next: Resolve) => { url: string }
 
 /**
- * Has Node.js report the files, as it does for its own `--watch`: it reads the variable and then calls `process.send`. Only
- * Node.js finds these two. Programs would take themselves for children of a Node.js that listens to them, and pass the variable
- * on to theirs.
+ * Uses the mechanism of Node's own `--watch`: the loader reads an environment variable and then
+ * calls `process.send`. Both are visible only to the loader. Otherwise programs would think that
+ * they have an IPC parent, and would pass the variable to their children.
  */
 export function reportLoads(fd: number): void {
   const told = new Set<string>()
@@ -23,14 +26,14 @@ export function reportLoads(fd: number): void {
     const path = pathOf(file)
     if (path === undefined || path.includes(packages) || told.has(path)) return
     told.add(path)
-    // At once: the file may end this process, or never return.
+    // Write synchronously, because the file may exit the process or never return.
     write(fd, Buffer.from(formatLoaded({ path, version: versionOf(path) })))
   }
   const report: Send = (message) => {
     for (const files of Object.values(message)) if (Array.isArray(files)) files.forEach(tell)
   }
   hide(report)
-  // This release does not report a module whose syntax is wrong.
+  // Node.js 22 does not report a module that has a syntax error.
   if (process.version.startsWith('v22.')) {
     const resolve: Resolve = (specifier, context, next) => {
       const found = next(specifier, context, next)
@@ -42,21 +45,21 @@ export function reportLoads(fd: number): void {
   }
 }
 
-/** The path of a file that Node.js names by its path or its URL; undefined for what is no file. */
+/** Converts a path or file URL to a path; undefined for anything that is not a file. */
 function pathOf(file: unknown): string | undefined {
   if (typeof file !== 'string') return undefined
   if (isAbsolute(file)) return file
   try {
     return fileURLToPath(file)
   } catch {
-    // A module of Node.js, or one whose text is its URL.
+    // A built-in module or a data: URL.
     return undefined
   }
 }
 
 function hide(report: Send): void {
   delete process.env[reportsName]
-  // Not in the environment itself, where the processes of the program would get it.
+  // Define it on the prototype of `process.env`, so that child processes do not inherit it.
   const variable = {
     get: function get() {
       return isForNode(get) ? '1' : undefined
@@ -80,7 +83,7 @@ function sitesOf(_: Error, sites: NodeJS.CallSite[]): NodeJS.CallSite[] {
   return sites
 }
 
-/** Whether the caller of a function is the loader of Node.js. */
+/** Whether `getter` was called by Node's module loader. */
 function isForNode(called: () => unknown): boolean {
   const { stackTraceLimit, prepareStackTrace } = Error
   const trace: { stack?: NodeJS.CallSite[] } = {}
