@@ -1,31 +1,32 @@
-/** A client of the simulated server, and what became of its connection. */
+/** Types for a simulated client, its requests and the outcome of its connection. */
 
 import type { Ended } from '../../kid/kernel/book/records.js'
 
-/** How a connection ended, as its client sees it. */
+/** How a connection ended, from the client's point of view. */
 export type Fate =
   | Ended['type']
   | 'lost' // its kid died
-  | 'shed' // the parent has closed it because of an overload
-  | 'abandoned' // it waited when the listener was closed
-  | 'handed over' // another parent serves it
+  | 'shed' // closed by the parent because of overload
+  | 'abandoned' // still in the backlog when the listener was closed
+  | 'handed over' // left to the new parent of an upgrade
 
-/** What a handler does for a while: it needs a core, waits while its kid serves others, or blocks its kid without a core. */
+/**
+ * One phase of a request handler. `compute` needs a CPU, `wait` is asynchronous I/O during which
+ * the kid serves others, and `block` blocks the kid without using a CPU.
+ */
 export interface Part {
   readonly does: 'compute' | 'wait' | 'block'
-  /** Milliseconds. */
   readonly lasts: number
 }
 
-/** One request of a client. */
 export interface Request {
-  /** How long after the answer before it, in milliseconds, it comes. */
+  /** The delay between the previous response and this request, in milliseconds. */
   readonly after: number
-  /** What its handler does, one after another. */
+  /** The phases that its handler goes through, in order. */
   readonly parts: readonly Part[]
-  /** For how long the connection lives on without a slot after that, as a WebSocket does. */
+  /** How many milliseconds the connection then stays open without a slot, like a WebSocket. */
   readonly detachedFor?: number
-  /** It does not wait for the answer before it, as with HTTP/2. */
+  /** Sent without waiting for the previous response, as in HTTP/2. */
   readonly isBeside?: boolean
 }
 
@@ -33,12 +34,12 @@ export interface Client {
   readonly number: number
   readonly listener: number
   readonly cameAt: number
-  /** The requests that it still has to send, one after another. */
+  /** The requests that the client has yet to send, in order. */
   readonly requests: Request[]
-  /** It has ended its connection while it waited. */
+  /** The client has disconnected while it was waiting. */
   isGone: boolean
-  /** What serves it, once a kid has accepted it. */
+  /** The kid's side of the connection, once a kid has accepted it. */
   visit?: { readonly kid: object; onClientEnd(): void }
-  /** When it has last sent something, or will have. */
+  /** When the client last sent data. May be in the future. */
   saidAt: number
 }

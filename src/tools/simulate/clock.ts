@@ -1,29 +1,35 @@
-/** Simulated time, in milliseconds: what happens when. The same entries give the same order on every machine. */
+/**
+ * The virtual clock of the simulator: a queue of scheduled callbacks, with time in milliseconds.
+ * The same schedule runs in the same order on every machine.
+ */
 
 interface Entry {
   readonly at: number
-  /** Grows with each entry, so what is due at the same time happens in the order in which it was entered. */
+  /**
+   * A sequence number, so that entries that are due at the same time run in the order they were
+   * scheduled.
+   */
   readonly number: number
   readonly act: () => void
 }
 
 /**
- * The smallest time, in milliseconds: about a microsecond. All times are multiples of it. So their sums are exact, and never
- * depend on the order in which they were added.
+ * The resolution of the clock in milliseconds, about one microsecond. All times are multiples of
+ * this power of two, so floating-point sums are exact and independent of their order.
  */
 export const tick = 1 / 1_024
 
-/** A time in milliseconds as a multiple of the smallest. */
+/** Rounds a time up to a multiple of `tick`. */
 export function exactly(milliseconds: number): number {
   return Math.ceil(milliseconds / tick) * tick
 }
 
 export class Clock {
   now = 0
-  /** How many entries have happened. */
+  /** The number of entries that have run. */
   happened = 0
   #entered = 0
-  /** A heap: none is due before the one at half its index. */
+  /** A binary min-heap, ordered by due time. */
   readonly #entries: Entry[] = []
 
   /** When the next entry is due; Infinity if there is none. */
@@ -31,7 +37,7 @@ export class Clock {
     return this.#entries[0]?.at ?? Number.POSITIVE_INFINITY
   }
 
-  /** Lets something happen after so many milliseconds; not at all if that is Infinity. */
+  /** Schedules a callback after a delay. A delay of Infinity means never. */
   after(milliseconds: number, act: () => void): void {
     if (milliseconds === Number.POSITIVE_INFINITY) return
     const entry = { at: this.now + exactly(milliseconds), number: this.#entered++, act }
@@ -47,7 +53,7 @@ export class Clock {
     entries[place] = entry
   }
 
-  /** Lets the next entry happen. Returns false if there is none. */
+  /** Advances to the next entry and runs it. Returns false if there is none. */
   pass(): boolean {
     const entries = this.#entries
     const [first] = entries
@@ -60,12 +66,12 @@ export class Clock {
     return true
   }
 
-  /** Lets time pass: until then, or until nothing more can happen. */
+  /** Runs all entries that are due up to `until`, or until none is left. */
   run(until = Number.POSITIVE_INFINITY): void {
     while (this.next <= until && this.pass());
   }
 
-  /** Puts an entry where the first one was, and then down to its place. */
+  /** Puts an entry at the root of the heap and sifts it down. */
   #sink(entry: Entry): void {
     const entries = this.#entries
     let place = 0

@@ -1,4 +1,7 @@
-/** `preforkd simulate`: plays a load on a simulated server for each choice of options, and prints how long clients wait. */
+/**
+ * `preforkd simulate`: runs a load against a simulated server for each combination of options, and
+ * prints how long clients wait.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { flagName } from '../../cli/flag-names.js'
@@ -12,10 +15,13 @@ import { type Findings, play } from './sizing/play.js'
 import { mostKids, smallest, targetOf } from './sizing/search.js'
 import { all, type Row, tableOf } from './sizing/table.js'
 
-/** Options that say how many kids there are, in place of the search. */
+/** Options that set the pool size, and so conflict with --target. */
 const sizes = ['kids', 'startKids', 'minSpare', 'maxSpare', 'maxKids']
 
-/** Simulates and prints. Resolves to the exit code: `failed` if no pool keeps the target. Throws UsageError. */
+/**
+ * Runs the simulations and prints the results. Resolves to the exit code, which is `failed` if no
+ * pool size meets the target. Throws UsageError.
+ */
 export async function runSimulate(simulation: Simulation): Promise<number> {
   const { out, memory, target } = simulation.texts
   const size = memory === undefined ? undefined : parseSize(memory, '--memory')
@@ -43,7 +49,10 @@ async function simulate({ texts }: Choice): Promise<Findings> {
   return play(await sceneOf(texts, workingDirectory() ?? '/'))
 }
 
-/** The smallest pool that keeps the target, or the last that was tried. */
+/**
+ * Finds the smallest pool that meets the target. If none does, returns the row of the largest that
+ * was tried.
+ */
 async function search(
   { name, texts }: Choice,
   target: string,

@@ -1,4 +1,7 @@
-/** The flags of `preforkd simulate`, for commander. Their values stay text until `simulate.ts` reads them. */
+/**
+ * Defines the flags of `preforkd simulate` for commander. Their values stay strings until
+ * `scenarios.ts` parses them.
+ */
 
 import { Command, type OptionValues } from 'commander'
 import { flagName } from '../../cli/flag-names.js'
@@ -7,22 +10,22 @@ import { defaultText, type OptionName, rowOf, textNames } from '../../options/re
 import type { Subcommand } from '../../subcommand.js'
 import { balances } from './sizing/balancer.js'
 
-/** What was asked for. */
+/** The command line, with raw flag values. */
 export interface Simulation {
   readonly texts: Readonly<Record<string, string>>
-  /** `NAME=VALUE,VALUE` each. */
+  /** The values of --compare, each as `NAME=VALUE,VALUE`. */
   readonly compare: readonly string[]
 }
 
-/** The values of flags that are not given. */
+/** The defaults of the flags, as they would be written on the command line. */
 export const simulateDefaults = { clients: '50000', kidStarts: '60ms', seed: '1' } as const
 
-/** The options of a server that change what is simulated. */
+/** The server options that affect the simulation. */
 export const simulatedOptions: readonly OptionName[] = textNames.filter((name) => {
   return name === 'protocol' || rowOf(name).readers.includes('core')
 })
 
-// biome-ignore format: one a line
+// biome-ignore format: one flag per line
 const flags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--rate <N/s>', 'Request rate, such as 300/s. Arrivals are random and independent (Poisson).'],
   ['--service <PARTS>', "Time that a request takes in its kid, such as '3ms cpu + 20ms wait'."],
@@ -49,7 +52,7 @@ export const simulate: Subcommand = {
   ],
 }
 
-/** Makes the subcommand. `onAsked` gets what was asked for. */
+/** Creates the subcommand. `onRequest` receives the command line. */
 function simulateCommand(onAsked: (simulation: Simulation) => void): Command {
   const command = new Command('simulate')
     .description('Estimate how many kids and slots a load needs, without running a server.')

@@ -1,4 +1,4 @@
-/** The world of a simulated kid: timers that the clock of the simulation moves, and descriptors that are no files. */
+/** The World of a simulated kid: timers on the virtual clock, and fake file descriptors. */
 
 import type { Ages } from '../../kid/kernel/loop/resting.js'
 import type { Watching, World } from '../../kid/kernel/loop/world.js'
@@ -7,38 +7,41 @@ import { negated } from '../../system/errno.js'
 import type { Client } from './client.js'
 import { later, Pipe } from './pipe.js'
 
-/** Which descriptor is what. Those of connections follow from the numbers of their clients. */
+/**
+ * The fake file descriptor numbers. A connection's fd is `connections` plus the number of its
+ * client.
+ */
 export const fds = { orders: 3, statuses: 4, listeners: 10, connections: 1_000 }
 
-/** What all processes share. */
+/** The simulated kernel, as a kid uses it. */
 export interface Kernel {
   readonly now: number
-  /** A kid has set a timer. Its time is to come after so many milliseconds, or a little earlier or later. */
+  /** Schedules a kid's timer. It may fire slightly early or late. */
   set(kid: number, timer: Timer, milliseconds: number): void
-  /** For how many milliseconds a kid stands still just now, in the middle of a call. */
+  /** How many milliseconds the kid stalls in the current system call. */
   stall(): number
-  /** How many connections wait at a listener. */
+  /** The number of connections in a listener's backlog. */
   depth(listener: number): number
-  /** The next connection of a backlog, undefined if there is none, or the name of an error. */
+  /** Returns the next connection in the backlog, undefined if it is empty, or an errno name. */
   accept(kid: number, listener: number): Client | string | undefined
-  /** A kid has something to do. */
+  /** Wakes a kid because it has work to do. */
   told(kid: number): void
-  /** A kid has written to its parent. */
+  /** A kid has written to its status pipe. */
   wrote(kid: number): void
-  /** The process of a kid has ended. */
+  /** A kid's process has exited. */
   gone(kid: number): void
   /** A kid has closed a connection without serving it. */
   skipped(client: Client): void
-  /** For how many milliseconds in all a kid has waited for a core. */
+  /** The total milliseconds that a kid has waited for a CPU. */
   coreWait(kid: number): number
-  /** For how many milliseconds in all a kid has had nothing to do. */
+  /** The total milliseconds that a kid has been idle. */
   idleTime(kid: number): number
 }
 
 export class Timer {
-  /** Undefined once it was cleared. */
+  /** undefined once the timer has been cleared. */
   act: (() => void) | undefined
-  /** The process may end without it. */
+  /** The timer does not keep the process alive. */
   isUnref = false
 
   constructor(act: () => void) {
@@ -54,16 +57,15 @@ export class Timer {
 export class KidWorld implements World {
   readonly orders = new Pipe()
   readonly statuses = new Pipe()
-  /** Accepted connections by their descriptors. */
+  /** Accepted connections, by file descriptor. */
   readonly clients = new Map<number, Client>()
-  /** Timers whose time has come, and what waits for the check phase. */
+  /** Expired timers whose callbacks have not run yet. */
   readonly due: Timer[] = []
   immediates: (() => void)[] = []
-  /** Called while there is something to read; undefined if nobody listens. */
+  /** The callback for a readable command pipe; undefined while the pipe is not watched. */
   hear: (() => void) | undefined
-  /** How long the present call has taken: whoever blocks in it comes back later. */
+  /** Milliseconds spent blocking in the current call, which `now` adds to the clock. */
   spent = 0
-  /** The process has ended. */
   isOver = false
   readonly #number: number
   readonly #kernel: Kernel
@@ -79,12 +81,12 @@ export class KidWorld implements World {
 
   setTimeout(act: () => void, milliseconds: number): Timer {
     const timer = new Timer(act)
-    // Node.js cuts fractions off too.
+    // Node.js also truncates fractional delays.
     this.#kernel.set(this.#number, timer, Math.max(1, Math.trunc(milliseconds)))
     return timer
   }
 
-  /** The time of a timer has come. */
+  /** Queues the callback of a timer that has expired. */
   ring(timer: Timer): void {
     if (timer.act === undefined || this.isOver) return
     this.due.push(timer)
@@ -125,7 +127,9 @@ export class KidWorld implements World {
     return this.orders.read(buffer)
   }
 
-  /** A process waits while a pipe is full, so nothing is lost: the kernel lets it go on when there is room. */
+  /**
+   * Never fails on a full pipe. Like a blocking write, it suspends the process until there is room.
+   */
   writeText(_fd: number, text: string): number {
     if (this.statuses.isEnded) return negated('EPIPE')
     this.statuses.text += text
@@ -133,12 +137,12 @@ export class KidWorld implements World {
     return text.length
   }
 
-  /** Whether an order has come, or the parent has gone. */
+  /** Whether the command pipe is watched and has data or EOF. */
   get hasToHear(): boolean {
     return this.hear !== undefined && (this.orders.text !== '' || this.orders.isEnded)
   }
 
-  /** Whether it waits for its parent to read. */
+  /** Whether the kid is blocked on a full status pipe. */
   get isHeldUp(): boolean {
     return this.statuses.text.length > this.statuses.size
   }
@@ -155,7 +159,7 @@ export class KidWorld implements World {
     return this.agesOf(fd).received >= 0
   }
 
-  /** An order that is still to come takes another turn. */
+  /** Never blocks: a command that has not arrived yet is read in a later turn. */
   waitUntil(): 'ready' | 'late' {
     return this.orders.text === '' ? 'late' : 'ready'
   }

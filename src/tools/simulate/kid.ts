@@ -1,4 +1,7 @@
-/** A kid without a process: the real shell and the real book of a kid, in a simulated world. Around them, what kid/life does. */
+/**
+ * A simulated kid. It runs the real kid runtime and slot scheduler in a simulated World, and
+ * imitates the lifecycle code around them.
+ */
 
 import type { CoreSettings } from '../../core/settings.js'
 import { newKeeping } from '../../features/http/keeping.js'
@@ -17,10 +20,10 @@ import type { Status } from '../../protocol/statuses.js'
 import { fds, type Kernel, KidWorld } from './kid-world.js'
 
 const never = Number.POSITIVE_INFINITY
-/** As in kid/life: in this part of leaveTimeout, detached connections are told to end. */
+/** As in a real kid, detached connections are terminated within this fraction of leaveTimeout. */
 const partForLongOnes = 0.5
 
-/** The settings that a kid's shell reads, from those of its parent. */
+/** Derives the settings of the kid runtime from those of the parent. */
 function settingsOf(core: CoreSettings, own: Partial<KidSettings>): KidSettings {
   const { slots, inTurn, pressure, connectionTimeout, kidEndsConnections, lateAfter, maxKids } =
     core
@@ -42,16 +45,16 @@ function settingsOf(core: CoreSettings, own: Partial<KidSettings>): KidSettings 
   return settings as KidSettings
 }
 
-/** What a kid serves its connections with. */
+/** The protocol implementation that serves a kid's connections. */
 export interface Protocol {
   serve(kid: Kid, fd: number, handle: Handle): Held
-  /** The kid leaves: ends connections without a request, now and later. */
+  /** Starts draining: closes connections without a request, now and as they become idle. */
   drain(kid: Kid): void
-  /** Ends such connections now. */
+  /** Closes connections without a request now. */
   unpark(kid: Kid, most?: number): void
 }
 
-/** Tells of the connections whose end the parent will hear. */
+/** A Loop that reports each connection whose end is sent to the parent. */
 class ObservedLoop extends Loop {
   onOver: ((connection: Connection, how: Ended['type']) => void) | undefined
 
@@ -68,12 +71,12 @@ export class Kid {
   readonly world: KidWorld
   readonly loop: ObservedLoop
   readonly shell: Connections
-  /** Connections that live on without a slot. */
+  /** Connections that stay open without a slot. */
   readonly detached = new Set<Held>()
   readonly keeping = newKeeping(0)
   isUp = false
   isAlive = true
-  /** It has nothing left to do, and ends as soon as the present call has returned. */
+  /** The kid has no work left, and exits as soon as the current call returns. */
   isDone = false
   readonly #kernel: Kernel
   readonly #core: CoreSettings
@@ -132,7 +135,7 @@ export class Kid {
     this.loop.commands.start()
   }
 
-  // The same functions each time, because the shell calls each that it knows.
+  // Stable function identities, so that the runtime registers each listener only once.
   readonly unpark = (): void => this.#protocol.unpark(this)
   readonly makeRoom = (excess: number): void => this.#protocol.unpark(this, excess)
 
@@ -140,7 +143,7 @@ export class Kid {
     return this.loop.book
   }
 
-  /** All that are not detached. */
+  /** All connections that are not detached. */
   get connections(): Connections['sockets'] {
     return this.shell.sockets
   }
@@ -149,7 +152,7 @@ export class Kid {
     return this.#drain.signal.aborted
   }
 
-  /** It has loaded its handler. */
+  /** Reports the kid as up, as if it had loaded its handler. */
   comeUp(): void {
     if (this.isLeaving) return
     this.isUp = true
@@ -158,7 +161,7 @@ export class Kid {
     this.loop.feed({ type: 'tell', status })
   }
 
-  /** Takes no more orders, and ends when it has no connections left. */
+  /** Stops taking orders, and exits once no connections are left. */
   leave(): void {
     if (this.isLeaving) return
     this.loop.leave()
@@ -168,7 +171,7 @@ export class Kid {
     this.#endIfDone()
   }
 
-  /** Ends at once, by SIGQUIT. */
+  /** Exits immediately, as on SIGQUIT. */
   quit(): void {
     this.leave()
     this.#detached.terminateAll('quit', 0)
@@ -177,13 +180,13 @@ export class Kid {
     this.isDone = true
   }
 
-  /** The last that the process does. */
+  /** Sends the final report and exits. */
   exit(): void {
     this.loop.feed({ type: 'report' })
     this.die()
   }
 
-  /** The process ends, whatever it is doing. */
+  /** Terminates the process abruptly, as on SIGKILL. */
   die(): void {
     if (!this.isAlive) return
     this.isAlive = false

@@ -1,44 +1,44 @@
-/** The cores of a simulated machine. All processes share them. */
+/** Simulates the CPUs of a machine and the scheduler that shares them among processes. */
 
 import { type Clock, tick } from './clock.js'
 
-/** How long, in milliseconds, a process may have a core while others wait for one. */
+/** How long a process may keep a CPU while others are waiting. */
 const slice = 4
-/** How long it takes a core to begin with a process. */
+/** The cost of a context switch. */
 const switching = 10 * tick
 /**
- * How much later a process of Node.js goes on after it has slept, because its caches are cold. In milliseconds, as measured: see
- * docs/performance.md. Between the two, it grows evenly.
+ * The extra latency of a Node.js process that wakes with cold caches, by how long it slept.
+ * Measured values, see docs/performance.md. Values in between are interpolated linearly.
  */
 const cold = [
   { slept: 3, later: 0.1 },
   { slept: 300, later: 0.5 },
 ] as const
 
-/** Returned by a process that has nothing to do. */
+/** Returned by `runStep` when the process has nothing to do. */
 export const asleep = -1
 
 export abstract class Process {
   doing: 'sleeps' | 'waits' | 'runs' | 'stands' | 'gone' = 'sleeps'
-  /** How much CPU time its present work still needs. */
+  /** The CPU time that its current work still needs. */
   rest = 0
-  /** For how long it is to stand still after its present work, without a core: it waits for something and blocks. */
+  /** How long it blocks without a CPU after its current work, as in synchronous I/O. */
   standsFor = 0
-  /** It gets no core until it is continued. */
+  /** Stopped as by SIGSTOP: it gets no CPU until it is continued. */
   isStopped = false
-  /** Goes on where it was. Made once, because this happens all the time. */
+  /** Resumes the process. Bound once, because this is a hot path. */
   readonly goOn: () => void
   hasCore = false
-  /** It goes before others that wait: kids yield to their parent. */
+  /** It is scheduled before other waiting processes, because kids yield to their parent. */
   readonly isFirst: boolean = false
-  /** When it last had nothing to do, and how much later it goes on because of that. */
+  /** When it last went to sleep. */
   sleptAt = 0
   wakesLater = 0
-  /** For how many milliseconds it has slept in all, without the present sleep. */
+  /** Total milliseconds asleep, excluding the current sleep. */
   slept = 0
-  /** How long it has had its core while others waited. */
+  /** How long it has held its CPU while others were waiting. */
   ran = 0
-  /** Since when it waits for a core, and how long it has waited before, in milliseconds. */
+  /** When it joined the run queue. */
   waitsSince = 0
   waited = 0
 
@@ -46,7 +46,7 @@ export abstract class Process {
     this.goOn = () => machine.goOn(this)
   }
 
-  /** Does the next thing at once, and returns how much CPU time that takes, or `asleep`. */
+  /** Performs the next piece of work at once, and returns its CPU time or `asleep`. */
   abstract act(): number
 }
 
@@ -54,7 +54,7 @@ export class Machine {
   readonly #clock: Clock
   readonly #waiting: Process[] = []
   #free: number
-  /** CPU time, in milliseconds, that all processes together have used. */
+  /** The total CPU time of all processes. */
   used = 0
 
   constructor(clock: Clock, cores: number) {
@@ -62,7 +62,7 @@ export class Machine {
     this.#free = cores
   }
 
-  /** A process has something to do. */
+  /** Makes a sleeping process runnable. */
   stir(process: Process): void {
     if (process.doing !== 'sleeps') return
     process.slept += this.#clock.now - process.sleptAt
@@ -70,7 +70,7 @@ export class Machine {
     this.#wait(process)
   }
 
-  /** A process that was stopped may go on. */
+  /** Continues a stopped process, like SIGCONT. */
   continue(process: Process): void {
     process.isStopped = false
     process.waitsSince = this.#clock.now
@@ -104,7 +104,7 @@ export class Machine {
     }
   }
 
-  /** A process has its core, or has had it for a while. */
+  /** Called when a process gets a CPU, finishes a stretch of CPU time, or stops blocking. */
   goOn(process: Process): void {
     if (!process.hasCore) {
       if (process.doing === 'stands') this.#wait(process)
@@ -141,7 +141,7 @@ export class Machine {
     this.#clock.after(part, process.goOn)
   }
 
-  /** Takes the core from a process. */
+  /** Takes the CPU away from a process and gives it to the next. */
   #release(process: Process): void {
     process.hasCore = false
     this.#free++

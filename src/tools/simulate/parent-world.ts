@@ -1,4 +1,4 @@
-/** The world of a simulated parent: its alarm, its listeners, and the processes that it starts, which are no processes. */
+/** The World of a simulated parent: its alarm, its listeners and its fake child processes. */
 
 import type { KidNumber } from '../../core/numbers.js'
 import { type Descriptors, KidPipes } from '../../parent/kids/kid-pipes.js'
@@ -10,29 +10,32 @@ import type { Listener } from '../../system/sockets/listeners.js'
 import type { Client, Fate } from './client.js'
 import type { Pipe } from './pipe.js'
 
-/** The parent's ends of the pipes to its kids come behind its listeners, two for each kid. */
+/** The parent's pipe fds start here, above the listener fds. There are two per kid. */
 const firstPipe = 1_000
 const never = Number.POSITIVE_INFINITY
 
-/** What the parent shares with its kids. */
+/** The simulated kernel, as the parent uses it. */
 export interface Kernel {
   readonly now: number
-  /** The connections that wait at each listener. */
+  /** The backlog of each listener. */
   readonly backlogs: readonly Client[][]
-  /** The pipes to a kid, and from it; undefined if its process was reaped. */
+  /** The command and status pipes of a kid; undefined once its process has been reaped. */
   pipesOf(kid: KidNumber): { readonly orders: Pipe; readonly statuses: Pipe } | undefined
-  /** Starts a process. @throws SystemError */
+  /**
+   * Starts a kid's process.
+   * @throws SystemError
+   */
   spawn(kid: KidNumber): void
-  /** A kid has something to read, or room to write. */
+  /** Wakes a kid because it has something to read, or room to write. */
   told(kid: KidNumber): void
   signal(kid: KidNumber, signal: NodeJS.Signals): void
-  /** For how many milliseconds a process had no core since this was last asked. */
+  /** How many milliseconds a kid has waited for a CPU since the last call. */
   starved(kid: KidNumber): number
   isStopped(kid: KidNumber): boolean
-  /** The parent has something to do: now, or at that time. */
+  /** Wakes the parent now. `wakeParentAt` does so at a given time. */
   asked(): void
   wake(at: number): void
-  /** A dead process is removed. */
+  /** Removes the process of a kid that has been reaped. */
   reaped(kid: KidNumber): void
   ended(client: Client, fate: Fate): void
 }
@@ -59,12 +62,12 @@ class Watched {
 }
 
 export class ParentWorld implements World, Descriptors {
-  /** What waits for the check phase. */
+  /** Callbacks for the check phase. */
   immediates: (() => void)[] = []
-  /** Kids that have written, or whose pipe has ended. */
+  /** Kids whose status pipe has data or EOF. */
   readonly talking = new Set<KidNumber>()
   readonly spawned = new Map<KidNumber, Spawned>()
-  /** When it wants to be woken. */
+  /** When the alarm is due. */
   alarmAt = never
   readonly #kernel: Kernel
   readonly #watches = new Map<number, Watched>()
@@ -74,7 +77,10 @@ export class ParentWorld implements World, Descriptors {
     this.#kernel = kernel
   }
 
-  /** The poll phase: tells of all that has come. Kids are heard up to `piece` bytes. Returns how many lines they were. */
+  /**
+   * The poll phase of the event loop. Reads at most `maxBytes` at a time from each kid, and returns
+   * the number of lines read.
+   */
   poll(piece = never): number {
     if (this.alarmAt <= this.#kernel.now) {
       this.alarmAt = never
@@ -89,7 +95,7 @@ export class ParentWorld implements World, Descriptors {
     return lines
   }
 
-  /** Reads from one kid. */
+  /** Reads from one kid's status pipe, and returns the number of lines read. */
   hear(kid: KidNumber, piece: number): number {
     const pipe = this.#kernel.pipesOf(kid)?.statuses
     const watch = this.#watches.get(firstPipe + 2 * kid + 1)
@@ -147,7 +153,10 @@ export class ParentWorld implements World, Descriptors {
     this.closeListener(listener)
   }
 
-  /** A listener that is closed like this is open elsewhere, and clients go on waiting there. */
+  /**
+   * A listener that is closed this way is still open in the new parent, so its clients keep waiting
+   * there.
+   */
   close(fd: number): void {
     if (fd >= firstPipe) {
       const kid = (fd - firstPipe) >> 1
@@ -171,7 +180,7 @@ export class ParentWorld implements World, Descriptors {
     const kid = (fd - firstPipe) >> 1
     const pipe = this.#kernel.pipesOf(kid)?.statuses
     if (pipe === undefined) return 0
-    // Its process waits until there is room.
+    // The kid is blocked on a full pipe, and this read makes room.
     if (pipe.text.length > pipe.size) this.#kernel.told(kid)
     return pipe.read(buffer)
   }
@@ -193,7 +202,7 @@ export class ParentWorld implements World, Descriptors {
     return spawned as unknown as KidProcess
   }
 
-  /** A process is dead. What it has said before is still heard. */
+  /** Reaps a kid that has exited. The status lines still in its pipe are read first. */
   reap(kid: KidNumber): void {
     const spawned = this.spawned.get(kid)
     this.spawned.delete(kid)
@@ -202,9 +211,9 @@ export class ParentWorld implements World, Descriptors {
   }
 }
 
-/** As much of a `KidProcess` as the loop of a parent asks for: with the real pipes, but without a process. */
+/** The part of `KidProcess` that the parent's loop uses, with the real KidPipes but no process. */
 class Spawned {
-  /** A number is as good as another. */
+  /** The kid's number serves as its pid. */
   readonly pid: number
   readonly bornAt: number
   readonly pipes: KidPipes

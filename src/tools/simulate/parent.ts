@@ -1,4 +1,4 @@
-/** The parent without a process: its real loop and the real core, in a simulated world. */
+/** A simulated parent. It runs the real parent loop and the real core in a simulated World. */
 
 import type { Effect, Event } from '../../core/events.js'
 import { step } from '../../core/round.js'
@@ -11,7 +11,7 @@ import type { Wanted } from '../../parent/loop/world.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { type Kernel, ParentWorld } from './parent-world.js'
 
-/** As `step` of the core; tests check something around it. */
+/** The signature of the core's `step`. Tests wrap it to check invariants. */
 export type Step = (state: State, event: Event, now: number) => Effect[]
 
 const nobody = () => {}
@@ -40,7 +40,7 @@ export class Parent extends Rounds {
     return false
   }
 
-  /** The check phase of a turn of its event loop. Returns whether there was anything to do. */
+  /** Runs the check phase of the event loop. Returns whether there were any callbacks. */
   check(): boolean {
     const all = this.around.immediates
     if (all.length === 0) return false

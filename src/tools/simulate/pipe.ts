@@ -1,26 +1,26 @@
-/** A simulated pipe: what one process has written and the other has not read yet. */
+/** A simulated pipe, which buffers what one process has written until the other reads it. */
 
 import { negated } from '../../system/errno.js'
 
-/** Nothing to read, or no room. */
+/** The result when there is nothing to read, or no room to write. */
 export const later = negated('EAGAIN')
 
-/** Each read gives one line. */
+/** A value of `maxReadBytes` that makes each read return one line. */
 export const aLine = 0
 
 export class Pipe {
   text = ''
-  /** How many bytes it holds. */
+  /** The capacity in bytes. */
   size = 65_536
-  /** How many of them a read gives at most; or `aLine`. */
+  /** The maximum number of bytes that one read returns, or `oneLinePerRead`. */
   piece = Number.POSITIVE_INFINITY
 
-  /** The last read has ended within a line. */
+  /** The last read ended in the middle of a line. */
   isCut = false
-  /** One side has closed it. */
+  /** One side has closed the pipe. */
   isEnded = false
 
-  /** Writes all of a text, or nothing. */
+  /** Writes the whole text, or nothing if it does not fit. */
   write(text: string): number {
     if (this.text.length + text.length > this.size) return later
     this.text += text
@@ -38,7 +38,7 @@ export class Pipe {
     return length
   }
 
-  /** How many lines are in it. */
+  /** The number of complete lines in the pipe. */
   get lines(): number {
     let count = 0
     for (let end = this.text.indexOf('\n'); end !== -1; end = this.text.indexOf('\n', end + 1)) {

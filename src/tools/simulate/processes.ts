@@ -1,22 +1,31 @@
-/** The processes of a simulated server: in which order parent and kid do things in a turn of their event loops, and what that costs. */
+/**
+ * The event loops of the simulated parent and kids: the order of the phases in a turn, and their
+ * CPU cost.
+ */
 
 import { tick } from './clock.js'
 import type { Kid } from './kid.js'
 import { asleep, type Machine, Process } from './machine.js'
 import type { Parent } from './parent.js'
 
-/** CPU time in milliseconds: a turn of an event loop, a line that is read or written, and a connection with its socket in Node.js. */
+/**
+ * The CPU cost in milliseconds of an event loop turn, of reading or writing a line, and of
+ * accepting a connection and creating its socket.
+ */
 const costs = { turn: 10 * tick, line: 4 * tick, accept: 50 * tick }
 
 export class ParentProcess extends Process {
-  /** The kids that have died. */
+  /** Kids that have exited and are not reaped yet. */
   readonly dead = new Set<number>()
-  /** The parent looks around once a second. */
+  /** The parent's once-per-second tick is due. */
   isSecondOver = false
   override readonly isFirst = true
   readonly #parent: Parent
   #hasPolled = false
-  /** How many bytes it finds in a pipe at most. Less than there are: they were written just then. */
+  /**
+   * The maximum number of bytes per read from a pipe. A low value simulates a read that races with
+   * a write.
+   */
   piece = () => Number.POSITIVE_INFINITY
 
   constructor(machine: Machine, parent: Parent) {
@@ -24,7 +33,7 @@ export class ParentProcess extends Process {
     this.#parent = parent
   }
 
-  /** The poll phase of a turn, and then the check phase. Time passes between them. */
+  /** Runs the poll phase or the check phase, alternately, so that time passes between them. */
   act(): number {
     const { around, state } = this.#parent
     if (this.#hasPolled) {
@@ -47,22 +56,22 @@ export class ParentProcess extends Process {
   }
 }
 
-/** An event loop as that of Node.js: timers, then what has come, then the check phase. */
+/** Models the Node.js event loop of a kid: timers, then I/O, then the check phase. */
 export class KidProcess extends Process {
-  /** What has come from clients. Each returns the CPU time that it takes. */
+  /** Pending I/O events from clients. Each returns its CPU time. */
   readonly events: (() => number)[] = []
-  /** What follows in the same call, after that time. */
+  /** Continuations of the current call, which run after its CPU time has passed. */
   readonly calls: (() => number)[] = []
   readonly #kid: Kid
-  /** How much is left of this turn of the event loop. */
+  /** How many timers and events are left in this turn. */
   #timers = 0
   #events = 0
   #hears = false
   #isInTurn = false
-  /** When its present or last turn began, and the one before it. */
+  /** When the latest turn started. `previousTurnAt` is the start of the one before. */
   turnedAt = 0
   turnedBefore = 0
-  /** For how long it had waited for a core when somebody last asked. */
+  /** The value of `coreWait` at the last call of `takeStarvedMs`. */
   #waitedThen = 0
 
   constructor(machine: Machine, kid: Kid) {
@@ -70,12 +79,12 @@ export class KidProcess extends Process {
     this.#kid = kid
   }
 
-  /** For how many milliseconds in all it was ready to run and had no core. */
+  /** The total milliseconds that the kid was runnable but had no CPU. */
   coreWait(now: number): number {
     return this.waited + (this.doing === 'waits' ? now - this.waitsSince : 0)
   }
 
-  /** The same since this was last asked. */
+  /** The increase of `coreWait` since the last call. */
   starved(now: number): number {
     const before = this.#waitedThen
     this.#waitedThen = this.coreWait(now)

@@ -1,4 +1,7 @@
-/** Reads the flags of `preforkd simulate`: which choices there are, and what is simulated for each. */
+/**
+ * Parses the flags of `preforkd simulate` into the variants to compare, and into a scenario for
+ * each.
+ */
 
 import { availableParallelism } from 'node:os'
 import { readConfiguration } from '../../cli/configuration.js'
@@ -18,7 +21,7 @@ import { timeOf, withBlocks, workOf } from './sizing/work.js'
 type Texts = Simulation['texts']
 
 export interface Choice {
-  /** What sets it apart from the others, as in `kids 4, slots 1`. */
+  /** The values that distinguish this variant, such as `kids 4, slots 1`. */
   readonly name: string
   readonly texts: Texts
 }
@@ -37,7 +40,7 @@ const comparable = [
   ...simulatedOptions,
 ]
 
-/** Every combination of the values that are to be compared. Throws UsageError. */
+/** Expands the --compare flags into every combination of their values. Throws UsageError. */
 export function choicesOf({ texts, compare }: Simulation): Choice[] {
   let choices: Choice[] = [{ name: '', texts }]
   for (const text of compare) {
@@ -66,7 +69,7 @@ export function choicesOf({ texts, compare }: Simulation): Choice[] {
   return choices
 }
 
-/** Reads what is to be simulated. Throws UsageError. */
+/** Builds the scenario for one set of flag values. Throws UsageError. */
 export async function sceneOf(texts: Texts, cwd: string): Promise<Scene> {
   const cores = wholeOf(texts, 'cores', availableParallelism(), 1_024)
   const hosts = hostsOf(texts)
@@ -125,7 +128,7 @@ async function optionsOf(texts: Texts, cwd: string): Promise<Options> {
   const given = Object.entries(texts).filter(([name]) =>
     simulatedOptions.some((one) => one === name),
   )
-  // Nothing is loaded, but options are about a server that serves something.
+  // The options require something to serve, so name a dummy handler. It is never loaded.
   const served = config === false ? [['handler', 'simulated'] as const] : []
   const all = {
     action: 'serve',

@@ -1,4 +1,7 @@
-/** A whole server in simulated time: the real parent and the real kids, with clients, pipes, cores and a kernel that are not. */
+/**
+ * A complete server in virtual time. The parent and kid logic is the real code; clients, pipes,
+ * CPUs and the kernel are simulated.
+ */
 
 import { step } from '../../core/round.js'
 import type { CoreSettings } from '../../core/settings.js'
@@ -18,28 +21,30 @@ const never = Number.POSITIVE_INFINITY
 
 export interface Place {
   readonly cores: number
-  /** How many connections wait at a listener at most. More are refused. */
+  /** The maximum length of each backlog. Further connections are refused. */
   readonly backlog: number
-  /** CPU time, in milliseconds, that a kid needs until it is up; undefined if it never is. */
+  /** The CPU time in milliseconds that a kid needs to start; undefined if it never comes up. */
   loads(kid: number): number | undefined
-  /** Why the next accept of a kid fails; undefined if it does not. */
+  /** The errno name with which a kid's next accept fails; undefined if it succeeds. */
   failure(kid: Kid, listener: number): string | undefined
-  /** A handler begins with a request, and has served it. */
+  /**
+   * Called when a handler starts on a request. `onRequestServed` is called when it has responded.
+   */
   begins(request: Request): void
   serves(request: Request): void
-  /** How long, in milliseconds, what handlers wait for is held up just now. */
+  /** The minimum duration of an asynchronous wait that starts now, to simulate a slow backend. */
   holds(): number
-  /** A connection was ended because it had taken too long. */
+  /** Called when a connection is closed because of a timeout. */
   cut(visit: Visit): void
-  /** A client's connection has ended, or was never accepted. */
+  /** Called when a client's connection has ended, or was dropped from the backlog. */
   ended(client: Client, fate: Fate): void
-  /** How many milliseconds the next timer of a kid is late; negative if it is early. */
+  /** How many milliseconds late a kid's next timer fires; negative if it fires early. */
   slip(): number
-  /** For how many milliseconds a kid stands still when it reads its orders. */
+  /** How many milliseconds a kid stalls while it reads its commands. */
   stall(): number
-  /** What kids are told beyond the settings of the core. */
+  /** Kid settings in addition to those derived from the core's settings. */
   readonly own: Partial<KidSettings>
-  /** Instead of the core's own step, to look at it. */
+  /** Replaces the core's `step`, so that tests can observe it. */
   readonly step: Step
 }
 
@@ -69,13 +74,16 @@ export class Server implements KidKernel, ParentKernel, AroundService {
   readonly place: Place
   readonly process: ParentProcess
   readonly service: Service
-  /** How many clients have come. */
+  /** The number of clients that have connected so far. */
   clients = 0
-  /** When the parent is to be woken, and the entry of the clock for that, which may come earlier. */
+  /**
+   * When the parent wants to wake up. `#alarmAt` is the scheduled clock entry, which may be
+   * earlier.
+   */
   #wakesAt = never
   #alarmAt = never
 
-  /** Servers that share a clock live in the same world. */
+  /** Pass the same clock to several servers to simulate them together. */
   constructor(settings: CoreSettings, place: Partial<Place> = {}, clock = new Clock()) {
     this.clock = clock
     this.place = { ...ordinary, ...place }
@@ -92,14 +100,14 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     return this.clock.now
   }
 
-  /** Lets time pass: until then, or until nothing more can happen. */
+  /** Runs the simulation up to `until`, or until nothing is scheduled. */
   run(until = never): void {
     this.clock.run(until)
   }
 
   // Clients.
 
-  /** A client comes. It is refused if the listener is closed or its backlog full. */
+  /** Connects a client. Returns undefined if the listener is closed or its backlog is full. */
   connect(listener: number, requests: Request[]): Client | undefined {
     const { open = false, watched = false } = this.parent.state.listeners[listener] ?? {}
     const backlog = this.backlogs[listener] as Client[]
@@ -111,7 +119,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     return client
   }
 
-  /** A client gives up, wherever its connection is. */
+  /** Disconnects a client, whether its connection is in the backlog or in a kid. */
   hangUp(client: Client): void {
     client.isGone = true
     const { visit } = client
@@ -122,7 +130,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
     })
   }
 
-  /** How many connections wait in all. */
+  /** The total number of connections in all backlogs. */
   get waiting(): number {
     return this.backlogs.reduce((sum, { length }) => sum + length, 0)
   }
@@ -245,7 +253,7 @@ export class Server implements KidKernel, ParentKernel, AroundService {
 
   // Kids.
 
-  /** Something comes to a kid after so many milliseconds. */
+  /** Delivers an event to a kid after a delay. */
   later(kid: Kid, milliseconds: number, event: () => number): void {
     const process = this.processes.get(kid)
     const come = () => {

@@ -1,4 +1,7 @@
-/** What simulated kids do for their clients: they compute and wait, keep connections and end them, as HTTP does. */
+/**
+ * The application in a simulated kid. It computes and waits for each request, and keeps connections
+ * alive or closes them like the HTTP feature.
+ */
 
 import type { Socket } from 'node:net'
 import type { CoreSettings } from '../../core/settings.js'
@@ -9,26 +12,29 @@ import type { Client, Request } from './client.js'
 import { tick } from './clock.js'
 import type { Kid } from './kid.js'
 
-/** As with HTTP: after so many milliseconds, a client that has sent nothing counts as silent. */
+/** As in the HTTP feature, a client that has sent nothing for this long counts as idle. */
 const silentFor = 1_000
-/** How long, in milliseconds, a handler that blocks takes for a request without parts. */
+/** How long a blocking handler takes for a request without phases. */
 const inCall = 20
 const never = Number.POSITIVE_INFINITY
 
-/** What the service finds around it. */
+/** What the service needs from the simulated server. */
 export interface Surroundings {
   readonly now: number
   readonly place: {
     begins(request: Request): void
     serves(request: Request): void
-    /** How long, at least, a handler waits that begins to wait now. */
+    /** The minimum duration of an asynchronous wait that starts now. */
     holds(): number
   }
-  /** Something comes to a kid after so many milliseconds. It returns the CPU time that it takes. */
+  /** Delivers an event to a kid after a delay. The event returns its CPU time. */
   later(kid: Kid, milliseconds: number, event: () => number): void
-  /** Something happens in a kid next, before anything else. `isFirst`: also before what was said to be next. */
+  /**
+   * Queues a continuation that runs before the kid's other events. `isFirst` puts it ahead of other
+   * continuations too.
+   */
   next(kid: Kid, call: () => number, isFirst: boolean): void
-  /** The present call of a kid waits for so long without a core, and blocks. */
+  /** Blocks the kid's current call for this long, without using a CPU. */
   stand(kid: Kid, milliseconds: number): void
   connect(listener: number, requests: Request[]): void
   /** A detached connection has ended. */
@@ -36,9 +42,9 @@ export interface Surroundings {
 }
 
 export class Service {
-  /** How many requests were answered. */
+  /** The number of requests that got a response. */
   answered = 0
-  /** Requests that were served although they had been refused. */
+  /** The number of requests that were served after they had been refused. Must stay 0. */
   mistakes = 0
   readonly around: Surroundings
   readonly settings: CoreSettings
@@ -52,7 +58,7 @@ export class Service {
     return new Visit(this, kid, fd, handle)
   }
 
-  /** Ends connections whose clients have had an answer, or have sent nothing for long; and looks again until none is left. */
+  /** Closes idle connections, and repeats periodically until the kid has no connections left. */
   drain(kid: Kid): void {
     this.unpark(kid)
     if (kid.connections.size === 0) return
@@ -73,15 +79,15 @@ export class Service {
   }
 }
 
-/** One connection, as a protocol of the kid serves it. */
+/** The kid's side of one simulated connection. */
 export class Visit implements Held {
   readonly guest: Client
   readonly client: string
-  /** As of its socket. */
+  /** Imitates the property of net.Socket. */
   destroyed = false
   readonly writableLength = 0
   bytesRead = 0
-  /** Since when it does what it does, and whether it was at work when its socket closed. */
+  /** When the connection entered its current state, busy or idle. */
   since: number
   endedAtWork = false
   endedAt = 0
@@ -91,17 +97,17 @@ export class Visit implements Held {
   readonly #handle: Handle
   readonly #slot: Slot
   #events: HeldEvents | undefined
-  /** Its client has had an answer. */
+  /** The client has received at least one response. */
   isAnswered = false
-  /** When the next request comes; Infinity if none will. */
+  /** When the next request arrives; Infinity if none is expected. */
   #asksAt = never
-  /** Requests that were sent or soon will be, and have no answer. */
+  /** Requests that were sent or are about to be, and have no response yet. */
   readonly #asked = new Set<Request>()
-  /** How many requests the app works for. */
+  /** The number of requests that the app is working on. */
   #begun = 0
-  /** The work of its latest request. */
+  /** The Work object of the latest request. */
   #work: Work | undefined
-  /** Its client is to come again, since other kids have room. */
+  /** Close after this response, so that the client reconnects to a kid that has room. */
   #isLast = false
 
   constructor(service: Service, kid: Kid, fd: number, handle: Handle) {
@@ -116,12 +122,12 @@ export class Visit implements Held {
     this.since = service.around.now
   }
 
-  /** The shell looks at a few members of it, which are here. */
+  /** This object doubles as the socket: it has the few members that the kid runtime reads. */
   get socket(): Socket {
     return this as unknown as Socket
   }
 
-  /** It has no request, and its client would not miss it. */
+  /** Whether the connection has no request and can be closed safely. */
   get isIdle(): boolean {
     const { now } = this.#service.around
     if (this.#begun > 0 || this.#asksAt <= now) return false
@@ -140,12 +146,12 @@ export class Visit implements Held {
     slot.worksOn = isAtWork
     slot.onUnpark(this.kid.unpark)
     slot.onCrowd(this.kid.makeRoom)
-    // A kept connection needs no slot until its client has sent a request.
+    // A keep-alive connection needs no slot until its client sends a request.
     slot.end()
     this.#await()
   }
 
-  /** Its socket closes. A client that has more to ask comes again. */
+  /** Closes the socket. A client that has requests left reconnects. */
   destroy(): void {
     if (this.destroyed) return
     const { around } = this.#service
@@ -166,7 +172,7 @@ export class Visit implements Held {
     this.destroy()
   }
 
-  /** The kid reads that the client has closed the connection. The app finishes what it has begun. */
+  /** Handles EOF from the client. The app finishes the work that it has started. */
   onClientEnd(): void {
     const work = this.#work
     if (this.destroyed) return
@@ -175,7 +181,7 @@ export class Visit implements Held {
     this.look()
   }
 
-  /** The next request of a kept connection comes, and others with it. */
+  /** Schedules the next request of a keep-alive connection, and any that are concurrent with it. */
   #await(): void {
     const { requests } = this.guest
     const next = requests.shift()
@@ -197,7 +203,7 @@ export class Visit implements Held {
       () => this.#serve(request, work),
       (hasSlot) => this.#refuse(request, hasSlot),
     )
-    // The simulated requests are GET requests.
+    // All simulated requests are GET requests.
     Object.assign(work, { isSafe: true, hasResponse: false })
     around.later(this.kid, request.after, () => {
       this.bytesRead++
@@ -209,14 +215,14 @@ export class Visit implements Held {
     })
   }
 
-  /** Its client hears that there was no time. */
+  /** Responds with an overload error and closes the connection. */
   #refuse(request: Request, hasSlot: boolean): boolean {
     const service = this.#service
     this.#asked.delete(request)
     service.answered++
     if (hasSlot) this.destroy()
     else {
-      // What is written then is sent in a moment.
+      // Allow a moment for the response to be flushed.
       service.around.later(this.kid, 1, () => {
         this.destroy()
         return tick
@@ -225,7 +231,7 @@ export class Visit implements Held {
     return true
   }
 
-  /** A request has its slot. Without parts it is answered in this call, whatever time that takes. */
+  /** Serves a request that has got its slot. One without phases is answered synchronously. */
   #serve(request?: Request, work?: Work): void {
     const { around } = this.#service
     const { parts = [] } = request ?? {}
@@ -246,7 +252,7 @@ export class Visit implements Held {
     around.next(this.kid, begin, false)
   }
 
-  /** As with HTTP, for a proxy near by. */
+  /** Whether to close after this response, by the HTTP keep-alive policy for a local proxy. */
   #shouldMove(): boolean {
     const { now } = this.#service.around
     const { connections, keeping } = this.kid
@@ -256,7 +262,8 @@ export class Visit implements Held {
   }
 
   /**
-   * Does what a handler does from there on. Returns the CPU time until something else may happen in its kid.
+   * Runs the handler from phase number `at`. Returns the CPU time until the kid can do anything
+   * else.
    */
   #perform(request: Request, work: Work | undefined, at: number): number {
     const { around, settings } = this.#service
@@ -271,7 +278,7 @@ export class Visit implements Held {
       around.later(this.kid, lasts, () => this.#perform(request, work, at + 1))
       return tick
     }
-    // A handler that blocks holds up its kid while it waits.
+    // A blocking handler stalls its whole kid while it waits.
     around.next(this.kid, () => this.#perform(request, work, at + 1), true)
     if (part.does === 'compute') return part.lasts
     around.stand(this.kid, part.lasts)
@@ -288,7 +295,7 @@ export class Visit implements Held {
     if (request !== undefined) around.place.serves(request)
     if (request?.detachedFor !== undefined && this.#asked.size <= 1) this.#detach(request)
     else if (settings.pressure) {
-      // Ask before the end: the next request has not waited.
+      // Decide before releasing the slot, because the next request has not waited yet.
       const isLast = this.#slot.shouldEnd || this.#isLast
       this.#slot.end(work)
       this.isAnswered = true

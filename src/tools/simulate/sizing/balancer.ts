@@ -1,4 +1,4 @@
-/** Shares the clients among several simulated servers, as a balancer in front of them does. */
+/** A simulated load balancer that distributes clients over several simulated servers. */
 
 import { queuedInKids } from '../../../core/listeners/newest-first.js'
 import { ClientShare, lookEvery } from '../../../features/admin/report/client-share.js'
@@ -6,18 +6,21 @@ import { randomFrom } from '../../herd/statistics/random.js'
 import type { Request } from '../client.js'
 import type { Server } from '../server.js'
 
-/** By chance; in turn; to where the fewest connections are; or in turn, but a server that cannot keep up gets less. */
+/**
+ * The balancing algorithms. `agent` is weighted round-robin, in which an overloaded server lowers
+ * its weight, as with HAProxy's agent check.
+ */
 export const balances = ['random', 'round-robin', 'least-connections', 'agent'] as const
 export type Balance = (typeof balances)[number]
 
-/** How often, in milliseconds, servers are asked for their share: as in examples/hosts/haproxy.cfg. */
+/** The interval of the agent check, as in examples/hosts/haproxy.cfg. */
 const askEvery = 500
 
 interface Host {
   readonly server: Server
   readonly share: ClientShare
   weight: number
-  /** How near its turn is. Those of all hosts make 0 together. */
+  /** The current weight in smooth weighted round-robin. The credits of all hosts sum to 0. */
   turn: number
 }
 
@@ -37,7 +40,10 @@ export class Balancer {
     this.#ask()
   }
 
-  /** A client comes. Returns the function by which it hangs up; undefined if its server refuses it. */
+  /**
+   * Routes a new client. Returns a function that disconnects it, or undefined if the server refuses
+   * it.
+   */
   connect(request: Request): (() => void) | undefined {
     const { server } = this.#next()
     const client = server.connect(0, [request])
@@ -62,7 +68,7 @@ export class Balancer {
     this.#hosts[0]?.server.clock.after(askEvery, () => this.#ask())
   }
 
-  /** What the parent of each server does. */
+  /** Updates each server's weight, as its parent would. */
   #look(): void {
     for (const { server, share } of this.#hosts) {
       const { state } = server.parent
@@ -72,14 +78,14 @@ export class Balancer {
   }
 }
 
-/** Those with the fewest connections. */
+/** The hosts with the fewest connections. */
 function leastBusy(hosts: readonly Host[]): readonly Host[] {
   const open = hosts.map(openAt)
   const fewest = Math.min(...open)
   return hosts.filter((_, i) => open[i] === fewest)
 }
 
-/** How many connections a server has. */
+/** The number of connections that a server has, including its backlog. */
 function openAt({ server }: Host): number {
   let open = server.waiting
   for (const { connections } of server.kids.values()) open += connections.size

@@ -1,14 +1,17 @@
-/** Random times for simulated loads. With basic arithmetic alone, because Math.log and Math.exp may differ between versions of Node.js. */
+/**
+ * Random distributions for simulated loads. They use only basic arithmetic, because Math.log and
+ * Math.exp may differ between Node.js versions.
+ */
 
-/** Gives a number from 0 to 1, without 1. */
+/** Returns a number in [0, 1). */
 export type Random = () => number
-/** Gives a time in milliseconds. */
+/** Draws a random duration in milliseconds. */
 export type Draw = (random: Random) => number
 
-/** The 99th percentile of the normal distribution with deviation 1. */
+/** The 99th percentile of the standard normal distribution. */
 const normal99 = 2.326347874040841
 
-/** The natural logarithm of a number over 0. */
+/** The natural logarithm of a positive number. */
 export function ln(x: number): number {
   let [part, doublings] = [x, 0]
   for (; part > 1.5; part /= 2) doublings++
@@ -35,23 +38,23 @@ export function exp(x: number): number {
   return sum
 }
 
-/** A time by chance that does not depend on how long it has lasted already. */
+/** The exponential (memoryless) distribution. */
 export function exponential(mean: number): Draw {
   return (random) => -ln(1 - random()) * mean
 }
 
-/** Most times are near the median, and few are much longer: one in a hundred longer than `p99`. */
+/** The log-normal distribution with this median and 99th percentile. */
 export function lognormal(median: number, p99: number): Draw {
   const deviation = ln(p99 / median) / normal99
   return (random) => median * exp(deviation * normal(random))
 }
 
-/** One of these times. */
+/** Picks one of the durations uniformly at random. */
 export function oneOf(times: readonly number[]): Draw {
   return (random) => times[Math.floor(random() * times.length)] as number
 }
 
-/** By the polar method of Marsaglia. */
+/** Draws from the standard normal distribution by Marsaglia's polar method. */
 function normal(random: Random): number {
   for (;;) {
     const [x, y] = [2 * random() - 1, 2 * random() - 1]

@@ -1,4 +1,4 @@
-/** Who comes to a simulated server, and when: by chance at a rate, or as it was recorded. */
+/** The traffic for a simulated server: Poisson arrivals at a given rate, or a recorded load. */
 
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../errors.js'
@@ -9,20 +9,20 @@ import { exponential } from './draws.js'
 import type { Work } from './work.js'
 
 export interface Visit {
-  /** Milliseconds from the begin of the load. */
+  /** Milliseconds since the start of the load. */
   readonly at: number
   readonly parts: readonly Part[]
 }
 
 export interface Load {
   readonly count: number
-  /** For about how many milliseconds visitors come. */
+  /** The approximate duration of the load. */
   readonly lasts: number
-  /** Always the same ones, in the order in which they come. */
+  /** Iterates over the arrivals in order. Every call yields the same ones. */
   visits(): Iterator<Visit>
 }
 
-/** Parses the value of `--rate`. Returns requests in a millisecond. Throws UsageError. */
+/** Parses the value of `--rate` into requests per millisecond. Throws UsageError. */
 export function rateOf(text: string): number {
   const [, number, unit = ''] = /^(\d{1,9}(?:\.\d{1,6})?)\/(s|m|h)$/.exec(text.trim()) ?? []
   const seconds = { s: 1, m: 60, h: 3_600 }[unit] ?? 0
@@ -32,14 +32,14 @@ export function rateOf(text: string): number {
   )
 }
 
-/** Clients that do not know of each other, so many in a millisecond on average. */
+/** Poisson arrivals with an average of `rate` per millisecond. */
 export function atRate(rate: number, work: Work, count: number, seed: number): Load {
   const gap = exponential(1 / rate)
   return {
     count,
     lasts: count / rate,
     *visits() {
-      // Each has random numbers of its own, so that the same clients come whatever they cost.
+      // Use separate generators, so that the arrival times do not depend on the service times.
       const [when, what] = [randomFrom(seed), randomFrom(seed + 1_000_003)]
       for (let [left, at] = [count, gap(when)]; left > 0; left--, at += gap(when)) {
         yield { at, parts: work(what) }
@@ -49,8 +49,8 @@ export function atRate(rate: number, work: Work, count: number, seed: number): L
 }
 
 /**
- * Reads a recorded load: after its first line, each has when a request came, the CPU time that it took and how long it waited, in
- * milliseconds. Throws UsageError.
+ * Reads a recorded load. Each line after the header has a request's arrival time, CPU time and wait
+ * time, in milliseconds. Throws UsageError.
  */
 export function recordedIn(file: string): Load {
   let text: string

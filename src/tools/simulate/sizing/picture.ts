@@ -1,4 +1,7 @@
-/** What simulations have found, as a picture: how long clients waited, and how many kids there were. */
+/**
+ * Draws simulation results as an SVG: client wait time by percentile, and the number of kids over
+ * time.
+ */
 
 import { linePlot } from '../../herd/show/plots/line-plot.js'
 import { partScale } from '../../herd/show/plots/percentiles-plot.js'
@@ -7,13 +10,13 @@ import { linearScale, logScale, plain, time } from '../../herd/show/plots/scales
 import { element, label } from '../../herd/show/plots/svg.js'
 import type { Row } from './table.js'
 
-/** How many colours the theme has, and how many points a curve. */
+/** The number of theme colors to cycle through. */
 const colours = 8
 const resolution = 90
-/** Pixels: where the names of the curves begin, and about what a letter takes. */
+/** In pixels: where the curve labels start, and the approximate width of a character. */
 const names = { begin: 334, letter: 7 }
 
-/** An SVG file. */
+/** Returns the content of the SVG file. */
 export function pictureOf(rows: readonly Row[]): string {
   const both = [waitingPlot(rows), kidsPlot(rows)]
   const [first, second] = both as [Plot, Plot]
@@ -51,7 +54,7 @@ function waitingPlot(rows: readonly Row[]): Plot {
   })
 }
 
-/** [1 / (1 - part), microseconds] */
+/** Returns points of [1 / (1 - p), microseconds]. */
 function byPercentile(sorted: Float64Array): [number, number][] {
   return Array.from({ length: sorted.length === 0 ? 0 : resolution + 1 }, (_, i) => {
     const oneIn = sorted.length ** (i / resolution)

@@ -1,4 +1,4 @@
-/** Plays a load on simulated servers, and measures what its clients and its operator would see. */
+/** Runs a load against simulated servers, and measures what clients and the operator would see. */
 
 import { queuedInKids } from '../../../core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../core/settings.js'
@@ -14,20 +14,20 @@ export interface Scene {
   readonly settings: CoreSettings
   readonly load: Load
   readonly cores: number
-  /** How many connections the backlog holds. */
+  /** The maximum length of the backlog. */
   readonly backlog: number
-  /** CPU time, in milliseconds, that a kid needs until it is up. */
+  /** The CPU time in milliseconds that a kid needs to start. */
   readonly kidStarts: number
-  /** How many such servers there are, each with as many cores, and how clients are shared among them. */
+  /** The number of identical servers behind the load balancer. */
   readonly hosts?: number
   readonly balance?: Balance
-  /** After how many milliseconds clients hang up; undefined if they wait for ever. */
+  /** The client timeout in milliseconds; undefined if clients never give up. */
   readonly timeout?: number | undefined
 }
 
-/** At one moment: the kids that are up, the slots that are taken, and the connections that wait. */
+/** A snapshot of the kids that are up, the slots in use and the waiting connections. */
 export interface Sample {
-  /** Seconds from the begin of the load. */
+  /** Seconds since the start of the load. */
   readonly at: number
   readonly kids: number
   readonly taken: number
@@ -35,29 +35,33 @@ export interface Sample {
 }
 
 export interface Findings {
-  /** Those that count, and how many of them were never served. */
+  /** The number of requests after the warm-up. `unserved` of them got no response. */
   readonly came: number
   readonly unserved: number
-  /** Responses per second that reached a client who still waited; undefined if all clients wait. */
+  /** Responses per second that reached a client before its timeout; undefined without a timeout. */
   readonly goodput?: number | undefined
-  /** In milliseconds, ascending: until a handler began, and until it had ended. */
+  /**
+   * Sorted milliseconds until the handler started (`waits`) and until it finished (`latencies`).
+   */
   readonly waits: Float64Array
   readonly latencies: Float64Array
-  /** Which part of the slots was taken, and of the cores busy. */
+  /** The utilization (0 to 1) of the slots and of the CPUs. */
   readonly slots: number
   readonly cores: number
   readonly samples: readonly Sample[]
 }
 
-/** The first tenth does not count: it meets a server that has just started. */
+/** The first tenth of the load is not measured, because the server has only just started. */
 const settles = 0.1
 const samples = 1_000
-/** When a client tries again if the backlog is full, in milliseconds. The kernel does that for it. */
+/**
+ * The delays of the kernel's SYN retransmissions, by which a client retries if the backlog is full.
+ */
 const tries = [1_000, 2_000, 4_000, 8_000, 16_000, 32_000]
-/** How long, in milliseconds, the last ones may take. */
+/** How long to keep simulating after the load ends, so that the last requests can finish. */
 const patience = 3_600_000
 
-/** A request of the load. */
+/** A request of the load, with its timestamps. */
 class Guest implements Request {
   readonly after = 0
   begunAt = never
@@ -134,11 +138,11 @@ function sumOf<One>(all: readonly One[], value: (one: One) => number): number {
   return all.reduce((sum, one) => sum + value(one), 0)
 }
 
-/** Lets the visitors of a load come. */
+/** Connects the clients of a load at their arrival times. */
 class Guests {
   came = 0
   isOver = false
-  /** How many found the backlog full, and will try again. */
+  /** The number of clients that found the backlog full and will retry. */
   trying = 0
   readonly #visits: Iterator<Visit>
   readonly #begin: number
@@ -163,7 +167,7 @@ class Guests {
     }
     const { clock } = this
     const { at, parts } = value as Visit
-    // From the begin, because each pause by itself would be rounded up.
+    // Compute the delay from the start of the load, because rounding up each gap would add up.
     clock.after(Math.max(0, this.#begin + at - clock.now), () => {
       this.came++
       this.#connect(new Guest(clock.now, parts, this.came > this.uncounted), 0)
@@ -189,7 +193,7 @@ class Guests {
   }
 }
 
-/** The part `p` of all times is shorter; NaN without any. */
+/** The quantile `p` (0 to 1) of sorted values; NaN if there are none. */
 export function at(sorted: Float64Array, p: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] ?? Number.NaN
 }

@@ -1,13 +1,13 @@
-/** Finds the smallest pool that keeps what an operator wants, as in `p99 wait < 50ms`. */
+/** Searches for the smallest pool that meets a latency target, such as `p99 wait < 50ms`. */
 
 import { UsageError } from '../../../errors.js'
 import { at, type Findings } from './play.js'
 import { timeOf } from './work.js'
 
-/** More kids are not tried. */
+/** The largest pool size to try. */
 export const mostKids = 256
 
-/** Whether what was found is good enough. */
+/** Whether a simulation result meets the target. */
 export type Target = (findings: Findings) => boolean
 
 /** Parses the value of `--target`. Throws UsageError. */
@@ -24,12 +24,12 @@ export function targetOf(text: string): Target {
     unserved === 0 && at(what === 'wait' ? waits : latencies, Number(percent) / 100) < most
 }
 
-/** What was found with so many kids. `hopeless`: more would not help. */
+/** The outcome for one pool size. `hopeless` means that more kids would not help. */
 export type Verdict = 'enough' | 'too few' | 'hopeless'
 
 /**
- * The smallest number from 1 on that is enough, if each larger one is too; undefined if none is. Tries few, because each is a
- * whole simulation.
+ * Finds the smallest number of kids that is enough, assuming that every larger number is too;
+ * undefined if there is none. Doubles and then bisects, because each attempt is a whole simulation.
  */
 export async function smallest(
   tryWith: (kids: number) => Promise<Verdict>,

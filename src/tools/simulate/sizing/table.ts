@@ -1,19 +1,19 @@
-/** What simulations have found, as text of at most 80 columns. */
+/** Formats simulation results as a table of at most 80 columns. */
 
 import { aligned, barOf } from '../../../columns.js'
 import { plain } from '../../herd/show/plots/scales.js'
 import { at, type Findings } from './play.js'
 
-/** One choice of options, and what came of it. */
+/** One variant of the options, and its result. */
 export interface Row {
-  /** What sets it apart from the others; empty if it is the only one. */
+  /** The values that distinguish this variant; empty if it is the only one. */
   readonly name: string
   readonly findings: Findings
 }
 
-/** Where a line would be longer, choices have numbers instead of their names. */
+/** If a line would be longer, the variants are numbered instead of named. */
 const widest = 80
-/** From this part on, all slots or cores are busy. */
+/** At this utilization, slots or CPUs count as saturated. */
 export const all = 0.98
 
 const titles = ['', 'p50', 'p99', 'p99.9', 'p50', 'p99', 'p99.9', 'slots', 'cores', 'kids', 'shed']
@@ -33,7 +33,7 @@ function linesOf(rows: readonly Row[], nameOf: (row: Row) => string): string[] {
   return [above(head), head, ...lines, ...remarks]
 }
 
-/** The names of groups, each where its columns begin. */
+/** The line of group titles, each aligned with its first column. */
 function above(head: string): string {
   const places = [head.indexOf('p50'), head.lastIndexOf('p50'), head.indexOf('slots')]
   return ['wait, ms', 'latency, ms', 'busy, %'].reduce(
@@ -51,7 +51,7 @@ function figuresOf({ waits, latencies, slots, cores, samples, unserved }: Findin
   return [...times, percent(slots), percent(cores), kids, `${unserved}`]
 }
 
-/** Milliseconds, or seconds where those would be too long for their column. */
+/** Formats milliseconds, or seconds if the number would not fit the column. */
 function shortTime(milliseconds: number): string {
   return milliseconds < 9_999.5 ? plain(milliseconds) : `${Math.round(milliseconds / 1_000)}s`
 }
@@ -65,7 +65,7 @@ export function kidsIn(samples: Findings['samples']): [least: number, most: numb
   return [Math.min(...counts), Math.max(...counts)]
 }
 
-/** What the figures alone do not say: how the pool has changed, and what is short. */
+/** Remarks that interpret the numbers: goodput, pool size over time, and the bottleneck. */
 function remarksOn(name: string, findings: Findings): string[] {
   const { slots, cores, samples, goodput, came, unserved } = findings
   const remarks: string[] = []

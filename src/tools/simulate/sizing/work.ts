@@ -1,11 +1,14 @@
-/** What a request costs, as operators write it: `3ms cpu + lognormal 20ms 90ms wait`, and `10%:50ms` for some that block. */
+/**
+ * Parses the cost of a request as operators write it: `3ms cpu + lognormal 20ms 90ms wait` for
+ * --service, and `10%:50ms` for --block.
+ */
 
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../errors.js'
 import type { Part } from '../client.js'
 import { type Draw, exponential, lognormal, oneOf, type Random } from './draws.js'
 
-/** Gives the parts of the next request. */
+/** Draws the handler phases of the next request. */
 export type Work = (random: Random) => Part[]
 
 const milliseconds: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1_000, m: 60_000 }
@@ -16,7 +19,7 @@ const kinds: Readonly<Record<string, Part['does']>> = {
 }
 const expected = "parts like '3ms cpu + exp 20ms wait'"
 
-/** Parses a time such as 0.5ms. Unlike in options, it may be shorter than a millisecond. */
+/** Parses a duration such as 0.5ms. Unlike in server options, it may be less than a millisecond. */
 export function timeOf(text: string): number | undefined {
   const [, number, unit = ''] = /^(\d{1,9}(?:\.\d{1,6})?)(us|ms|s|m)$/.exec(text) ?? []
   return number === undefined ? undefined : Number(number) * (milliseconds[unit] as number)
@@ -56,7 +59,7 @@ function drawOf(words: readonly string[], text: string): Draw {
   )
 }
 
-/** A file has a number of milliseconds in each line. */
+/** Reads a file with one duration in milliseconds per line. */
 function samplesIn(file: string): number[] {
   let text: string
   try {
@@ -75,7 +78,10 @@ function samplesIn(file: string): number[] {
   )
 }
 
-/** Parses the value of `--block`: this part of the requests blocks its kid for so long, before all else. Throws UsageError. */
+/**
+ * Parses the value of `--block`, and makes that percentage of the requests start with a blocking
+ * phase. Throws UsageError.
+ */
 export function withBlocks(work: Work, text: string): Work {
   const [, percent, time = ''] = /^(\d{1,3}(?:\.\d+)?)%:(.+)$/.exec(text.trim()) ?? []
   const lasts = timeOf(time)
