@@ -1,20 +1,28 @@
-/** A request whose client has gone before the app has ended the response. Tells when the app no longer works for it. */
+/**
+ * Tracks a request whose client disconnected before the response ended, and decides when the app
+ * has stopped working on it.
+ */
 
 import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { isPromise } from '../../kid/kernel/handler/promise.js'
 
-/** How long, in milliseconds, an app may take to stop once it has heard that its client has gone. */
+/** How long an app gets to stop after it is notified of the disconnect. */
 const stopsWithin = 500
-/** How long, in milliseconds, an app may work on that has not heard of it. After that it has forgotten the request. */
+/**
+ * How long an app may keep working if it was not notified. After that the request counts as leaked.
+ */
 const worksFor = 30_000
 
-/** Properties of a response, because a WeakMap would cost the garbage collector more. */
+/** Stored on the response, because a WeakMap would cost more in garbage collection. */
 const promiseFor = Symbol('preforkd.promise')
 const listenersBefore = Symbol('preforkd.listenersBefore')
 const ownListener = Symbol('preforkd.ownListener')
 
-/** A response, and what was noted when the app got it. With HTTP/2 it has a stream, to which apps listen as well. */
+/**
+ * A response with the state recorded when the app received it. In HTTP/2, apps also listen on its
+ * `stream`.
+ */
 type Noted = ServerResponse & {
   readonly stream?: unknown
   [promiseFor]?: PromiseLike<unknown>
@@ -29,13 +37,13 @@ function http2StreamOf(response: Noted): EventEmitter | undefined {
     : undefined
 }
 
-/** Calls `then` when a response is over. The listener for that is not taken for one of the app. */
+/** Adds a `close` listener to a response, marked so that it is not counted as one of the app's. */
 export function whenOver(response: Noted, then: () => void): void {
   response[ownListener] = then
   response.on('close', then)
 }
 
-/** How many listen for the end of a response, without ours. */
+/** The number of `close` listeners on a response, excluding ours. */
 export function countListeners(response: Noted): number {
   const ours = Number(response[ownListener] !== undefined)
   return (
@@ -44,8 +52,8 @@ export function countListeners(response: Noted): number {
 }
 
 /**
- * The app has got a request and not answered it yet. `before`: what `countListeners` had returned. `returned`: what the app has
- * returned.
+ * Records the state of a request that the app did not answer synchronously. `before` is the
+ * listener count before the app ran, and `returned` is the app's return value.
  */
 export function noteApp(response: Noted, before: number, returned: unknown): void {
   response[listenersBefore] ??= before
@@ -53,14 +61,15 @@ export function noteApp(response: Noted, before: number, returned: unknown): voi
 }
 
 /**
- * An app of this process has left a response open for ever. It may do so whenever it sees that a client has gone, and such
- * requests would fill all slots. So from then on only promises are waited for.
+ * Set once the app has left an abandoned response open until the timeout. It may do that on every
+ * disconnect, which would fill all slots, so from then on the kid only waits for promises.
  */
 let forgets = false
 
 /*
- * The app is done when its promise has settled, or when it ends the response. But without a promise, many ordinary apps never
- * end the response to a client that has gone: event streams and pipes stop at `close`. Who listens for that gets little time.
+ * The app is done when its promise settles or it ends the response. Without a promise, many
+ * ordinary apps never end the response after a disconnect: event streams and pipes just stop on
+ * `close`. So an app that listens for `close` gets only a short grace period.
  */
 export class Abandoned {
   isOver = false
@@ -70,8 +79,8 @@ export class Abandoned {
   #timer: NodeJS.Timeout
 
   /**
-   * Make it before the app's listeners for `close` are called. `hasHeard`: the app hears of the end in another way, or has caused
-   * it.
+   * Create this before the app's `close` listeners run. `isNotified`: the app caused the close, or
+   * learns of it in another way.
    */
   constructor(response: ServerResponse, hasHeard: boolean, onOver = () => {}) {
     this.#response = response
@@ -81,7 +90,7 @@ export class Abandoned {
     this.#timer = setTimeout(this.#look, stopsWithin).unref()
     promise?.then(this.#end, this.#end)
     const { end } = response
-    // With HTTP/2 the call has no other effect. Other work must not begin within it.
+    // In HTTP/2 this call emits no event, so intercept it. Other work must not start inside it.
     const ends = (...args: unknown[]) => {
       setImmediate(this.#end)
       return Reflect.apply(end, response, args)
@@ -89,7 +98,7 @@ export class Abandoned {
     Object.defineProperty(response, 'end', { value: ends, writable: true, configurable: true })
   }
 
-  /** The request has had its time, so the app must stop. */
+  /** The request has timed out, so the app gets only the short grace period. */
   expire(): void {
     clearTimeout(this.#timer)
     if (!this.isOver) this.#timer = setTimeout(this.#end, stopsWithin).unref()
@@ -124,10 +133,13 @@ function listenersFor(response: Noted, event: string): unknown[] {
   return [...own, ...(http2StreamOf(response)?.listeners(event) ?? [])]
 }
 
-/** Whether the app listens for the end of its client. Who gets every end by the same function only writes a log. */
+/**
+ * Whether the app listens for a disconnect. A function that is also registered for `finish` is
+ * taken to be a logger.
+ */
 function listensForClose(response: Noted): boolean {
   const { req: request, [listenersBefore]: before } = response
-  // The app got the request past its server.
+  // The request did not reach the app through the server's `request` event.
   if (before === undefined) return true
   const forEveryEnd = listenersFor(response, 'finish')
   const forClose = listenersFor(response, 'close').filter(
@@ -137,7 +149,10 @@ function listensForClose(response: Noted): boolean {
   return request.listenerCount('close') > 0 || request.listenerCount('aborted') > 0
 }
 
-/** Whether the app waits for what no client does that has gone: take more of the response, or send the rest of the request. */
+/**
+ * Whether the app is waiting for `drain` or for the rest of the request body, neither of which can
+ * come after a disconnect.
+ */
 function waitsInVain(response: Noted): boolean {
   const { req: request } = response
   if (response.listenerCount('drain') > 0) return true

@@ -1,6 +1,12 @@
-/** Waits for what clients have sent already. Used before idle connections end. */
+/**
+ * Defers a callback until data that has already arrived has been read. Used before closing idle
+ * connections.
+ */
 
-/** Calls `then` when all has been read that has arrived by now: the event loop polls between two immediates. */
+/**
+ * Runs the callback after the next poll phase of the event loop, which always lies between two
+ * immediates.
+ */
 export function afterReading(then: () => void): void {
   setImmediate(() => setImmediate(then))
 }

@@ -1,24 +1,29 @@
-/** Tells to which request an error belongs that nobody has caught. Only with Node.js 24 and later. */
+/**
+ * Uses AsyncLocalStorage to attribute an uncaught error to a request. Node.js 24 and later only.
+ */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
-/** When the latest request of a connection began. What a request leaves behind may keep this for ever, so it is small. */
+/**
+ * When the connection's latest request started. Kept small, because a timer or socket created by
+ * the request may retain it forever.
+ */
 export interface Cause {
   begun: number
 }
 
-// One for each connection costs the smallest request 0.8 % of its CPU time, and one for each request 2 to 4 %. An earlier Node.js
-// follows every promise for this, which costs 10 %.
+// A store per connection adds 0.8 % CPU time to the smallest request; one per request would add 2
+// to 4 %. Before Node.js 24, AsyncLocalStorage hooks every promise, which costs 10 %.
 const isCheap = Number(process.versions.node.split('.')[0]) >= 24
 const causes = isCheap ? new AsyncLocalStorage<Cause>() : undefined
 
-/** Calls a function that begins a connection. Whatever comes of it knows its cause. */
+/** Starts a connection in a new async context. */
 export function withCause(begin: () => void): void {
   if (causes === undefined) begin()
   else causes.run({ begun: 0 }, begin)
 }
 
-/** The cause of what runs now; undefined if that is not known. */
+/** The context of the running code, or undefined if it has none. */
 export function causeOfThis(): Cause | undefined {
   return causes?.getStore()
 }

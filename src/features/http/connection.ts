@@ -1,4 +1,7 @@
-/** One HTTP connection of a kid: which requests it has, what the app gets of them, and when it ends. */
+/**
+ * One HTTP/1 connection in a kid: dispatches its requests to the app as slots allow, and decides
+ * when it closes.
+ */
 
 import { AsyncResource } from 'node:async_hooks'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -22,8 +25,8 @@ import { RequestWait } from './wait.js'
 export const connectionOfSocket = Symbol('preforkd.connection')
 
 /**
- * The HTTP connection of a socket; undefined if preforkd did not give the socket to the app. Programs emit events of their
- * servers themselves, even without a socket.
+ * Returns a socket's HTTP connection, or undefined if preforkd did not accept the socket. Programs
+ * may also emit server events themselves, even without a socket.
  */
 export function connectionOf(
   socket: (Socket & { [connectionOfSocket]?: HttpConnection | undefined }) | undefined,
@@ -31,47 +34,67 @@ export function connectionOf(
   return socket?.[connectionOfSocket]
 }
 
-/** A client that closes this soon after an unsafe request never meant to read the response. */
+/**
+ * A client that closes this soon after an unsafe request, as a beacon does, never meant to read the
+ * response.
+ */
 const beaconClosesWithinMs = 200
 
-/** What all connections of a server share. */
+/** State shared by all connections of a server. */
 export interface Shared {
   readonly limits: HttpLimits
   readonly notes: Notes
   readonly proxies: Proxies
 }
 
-/** Node.js does not document these two: the time that the head names, and whether the head has announced the end. */
+/**
+ * Undocumented Node.js fields: the timeout in the `Keep-Alive` header, and whether `Connection:
+ * close` was sent.
+ */
 type Response = ServerResponse & { _keepAliveTimeout?: number; readonly _last?: boolean }
 
-/** What the client is doing is in `Progress`. Requests that were sent without waiting for responses are one piece of work. */
+/**
+ * The base class tracks the client's phase and timeouts. Pipelined requests count as one unit of
+ * work.
+ */
 export class HttpConnection extends Progress implements Work {
   declare readonly socket: Socket & { expectsNothing?: boolean; readonly clientHasEnded?: boolean }
   readonly kid: Kid
   state: Work['state'] = 'over'
   timer: NodeJS.Timeout | undefined
-  /** Set if the latest requests have to wait for a slot, or had to. */
+  /** Set if the latest requests are waiting, or had to wait, for a slot. */
   wait: RequestWait | undefined
   readonly #shared: Shared
   readonly #cause = causeOfThis()
   readonly #slot: Slot | undefined
-  /** These give the app its requests, or a connection that is to speak another protocol, once there is a slot. */
+  /** Callbacks that dispatch a request or an Upgrade, queued until a slot is free. */
   readonly #waiting: (() => void)[] = []
-  /** The response to the latest request, and whether it was told to announce the end though its client would go on. */
+  /**
+   * The latest response. `#forcedClose` is true if we turned off its keep-alive against the
+   * client's wish.
+   */
   #latest: Response | undefined
   #isTold = false
-  /** Those that were not answered at once and have not ended, and those that the app had not ended when their client went. */
+  /**
+   * Responses that did not end synchronously and are still open, including those whose client has
+   * disconnected.
+   */
   #open: Set<ServerResponse> | undefined
-  /** Set once the client has gone. */
+  /** Set once the client has disconnected. */
   #abandoned: Abandoned[] | undefined
-  /** A request behind which others may be lost, and how many bytes will have been read at its end. */
+  /**
+   * A request after which pipelined requests may be lost, and the value of `bytesRead` at its end.
+   */
   #isolated: { readonly request: IncomingMessage; readonly end: number } | undefined
-  /** Whether the app has had no request yet. */
+  /** True until the first request is dispatched. */
   #isNew = true
-  /** When the latest request came, while it is in the call that it came in. Each look at the clock costs 0.1 us. */
+  /**
+   * The time of the latest request, cached during its synchronous handling. Reading the clock costs
+   * 0.1 us.
+   */
   #now: number | undefined
   #sending: SendLimit | undefined
-  /** The status of requests without a response. */
+  /** The status to log for requests that get no response. */
   #unanswered = clientHasGone
 
   constructor(socket: Socket, kid: Kid, shared: Shared) {
@@ -84,7 +107,7 @@ export class HttpConnection extends Progress implements Work {
     this.#slot.worksOn = this.#isAtWork
   }
 
-  /** Whether all requests that have no response yet are safe. An offer of another protocol is. */
+  /** Whether all unanswered requests have safe methods. An Upgrade counts as safe. */
   get isSafe(): boolean {
     return [...(this.#open ?? [])].every(({ req }) => isSafeMethod(req.method))
   }
@@ -93,19 +116,20 @@ export class HttpConnection extends Progress implements Work {
     return this.phase !== 'busy' || this.#latest?.headersSent !== false
   }
 
-  /** Whether the last response was announced. */
+  /** Whether a response with `Connection: close` has been sent. */
   get isOver(): boolean {
     const latest = this.#latest
-    // An app may insist on `keep-alive`, in vain.
+    // The connection closes even if the app sets `Connection: keep-alive` itself.
     const isLast = latest?._last === true || (this.#isTold && latest?.headersSent === true)
     if (this.phase === 'busy' && isLast) this.phase = 'over'
     return this.phase === 'over'
   }
 
   /**
-   * The app gets this request without its offer. Node.js drops what comes in one packet with its end. So unless nothing came behind
-   * it, the connection ends after its response, and the client can send the rest again. Returns false, and does nothing, if the
-   * request has come whole: it has `length` bytes.
+   * Prepares to dispatch a request of `length` bytes without its Upgrade header. Node.js drops any
+   * data that arrives in the same packet as its end. So if more data follows, the connection closes
+   * after the response and the client can resend the rest. Does nothing and returns false if the
+   * request has already arrived in full.
    */
   isolate(request: IncomingMessage, length: number): boolean {
     const end = this.endOf(length)
@@ -114,12 +138,15 @@ export class HttpConnection extends Progress implements Work {
     return true
   }
 
-  /** Called when the server has the connection. It needs no slot until the client has sent a whole head. */
+  /**
+   * Called once the server has the connection. It needs no slot until the request headers are
+   * complete.
+   */
   begun(): void {
     if (this.phase === 'idle' || this.phase === 'head') this.#slot?.end()
   }
 
-  /** The socket has closed. Call it before the app hears that. */
+  /** Handles the close of the socket. Call it before the app's listeners run. */
   closed(): void {
     this.#shared.proxies.delete(this)
     if (this.state === 'waits') return
@@ -130,15 +157,17 @@ export class HttpConnection extends Progress implements Work {
     this.#abandoned = left.map((each) => new Abandoned(each, isTold || each.destroyed))
   }
 
-  /** Asked when the client has closed. A beacon closes right after its POST, and expects nothing. */
+  /**
+   * Read after the client has closed. A beacon closes right after its POST and expects no response.
+   */
   get #hasClientGivenUp(): boolean {
     if (this.hasResponse) return false
     return this.isSafe || this.phaseAge(performance.now()) > beaconClosesWithinMs
   }
 
   /**
-   * A request has come. `give` gives it to the app, now or once there is a slot. A request after the response that was announced
-   * as the last is ignored. A request that must not be answered is refused.
+   * Handles a new request. `dispatch` passes it to the app, now or when a slot is free. Requests
+   * after a `Connection: close` response are ignored, and invalid ones are rejected.
    */
   take(request: IncomingMessage, response: Response, give: () => boolean): void {
     // Node.js may emit `request` after `checkContinue` for the same request.
@@ -149,7 +178,7 @@ export class HttpConnection extends Progress implements Work {
     if (this.isOver) return
     if (this.#isolated !== undefined) {
       if (this.#isolated.request !== request) return
-      // Not before: Node.js goes on reading the headers until now.
+      // Not earlier, because Node.js reads the headers until this point.
       removeOffer(request)
       this.#mindTheRest(response, this.#isolated.end)
     }
@@ -171,39 +200,42 @@ export class HttpConnection extends Progress implements Work {
       this.isKept = isNear && this.#shared.limits.isUsual
       if (isNear) this.#shared.proxies.add(this)
     }
-    // The response names the time. The header itself would be among those of the app.
+    // Let Node.js write the `Keep-Alive` header. If we set it, the app would see it among its own
+    // headers.
     if (this.isKept && response._keepAliveTimeout !== undefined) {
       response._keepAliveTimeout = keptForProxies
     }
     this.#untell()
     this.#latest = response
     this.#give(() => {
-      // The client has gone, or was refused while this waited. The app never gets that, so nobody waits until it stops.
+      // The client disconnected or was rejected during the wait. The app never sees the request, so
+      // do not wait for it to end.
       if (!this.socket.writable) this.#open?.delete(response)
       else {
         this.#tell(response)
         answer(response, give)
       }
     })
-    // Most are answered in the call, and need no more than that.
+    // Fast path: most requests are answered synchronously.
     if (this.phase === 'idle') this.#note(note, response, this.#now)
     else this.#awaitEnd(response, note)
     this.#now = undefined
   }
 
-  /** Gives something to the app, now or once there is a slot. */
+  /** Runs a callback now, or when a slot is free. */
   #give(give: () => void): void {
     this.#waiting.push(give)
     if (this.#slot === undefined || this.state === 'runs') this.begin()
     else if (this.state === 'over') this.#slot.ask(this)
     if (this.state !== 'waits') return
-    // It will be called when another request ends. It must not see the AsyncLocalStorage of that request.
+    // The callback will run when another request ends, and must not inherit that request's
+    // AsyncLocalStorage context.
     this.#waiting[this.#waiting.length - 1] = AsyncResource.bind(give)
     if (this.#waiting.length > 1) return
     this.wait = new RequestWait(this.socket, {
       isComplete: () => this.#latest?.req.complete !== false,
       hasResponse: () => this.hasResponse,
-      // If only a part of the first request has come, nothing is left to run.
+      // A request that arrived only in part cannot run without its client.
       runsWithoutClient: () => {
         const [first] = this.#open ?? []
         const isCut = first?.req.complete === false
@@ -212,7 +244,7 @@ export class HttpConnection extends Progress implements Work {
     })
   }
 
-  /** There is a slot. */
+  /** Called when a slot has been assigned. */
   begin(): void {
     this.wait?.end()
     for (let give = this.#waiting.shift(); give !== undefined; give = this.#waiting.shift()) give()
@@ -222,8 +254,8 @@ export class HttpConnection extends Progress implements Work {
   }
 
   /**
-   * The connection speaks another protocol from now on. `begin` starts that and needs a slot. The limits of HTTP no longer
-   * apply.
+   * Switches the connection to another protocol, which ends the HTTP timeouts. `begin` runs once a
+   * slot is free.
    */
   release(begin: () => void): void {
     this.phase = 'else'
@@ -233,13 +265,10 @@ export class HttpConnection extends Progress implements Work {
     })
   }
 
-  /**
-   * The offer to speak another protocol was not taken. `again` reads the request again, once the responses before it are
-   * out.
-   */
+  /** Handles a declined Upgrade. Calls `reparse` once all earlier responses have been sent. */
   rewind(again: () => void): void {
     const latest = this.#latest
-    // A response may be out before Node.js has emitted its `close`. Wait for that.
+    // A response may be fully sent before Node.js emits its `close`, so wait for that event.
     if (latest?.destroyed === false) latest.once('close', () => this.rewind(again))
     else if (!this.isOver && !this.socket.destroyed) {
       this.awaitNext('head', performance.now())
@@ -248,8 +277,8 @@ export class HttpConnection extends Progress implements Work {
   }
 
   /**
-   * Lets a response announce the end of the connection if it should end. Only the last one may: otherwise the requests behind it
-   * would be lost. Called before the app gets the request.
+   * Turns off keep-alive if the connection should close. Only the latest response may do that, or
+   * the pipelined requests behind it would be lost. Called before the request is dispatched.
    */
   #tell(response: Response): void {
     if (response !== this.#latest) return
@@ -263,7 +292,7 @@ export class HttpConnection extends Progress implements Work {
 
   #shouldEnd(): boolean {
     const { limits, proxies } = this.#shared
-    // When the kid leaves, each response should be the last of its connection.
+    // While the kid drains, every response closes its connection.
     if (this.kid.signal.aborted || limits.keepAliveTimeout === 0) return true
     if (this.#slot === undefined) return false
     if (this.#slot.takeRebalance?.()) return true
@@ -271,24 +300,33 @@ export class HttpConnection extends Progress implements Work {
     return this.#slot.shouldEnd || proxies.shouldMove(this, this.#slot, this.#isNew, now)
   }
 
-  /** Another request has come behind the latest. */
+  /**
+   * A pipelined request has arrived, so the previous response must not close the connection after
+   * all.
+   */
   #untell(): void {
     if (this.#isTold && this.#latest?.headersSent === false) this.#latest.shouldKeepAlive = true
     this.#isTold = false
   }
 
-  /** The client has said that it sends no request after this one. So nobody needs to wait for its end. */
+  /**
+   * The client sent `Connection: close`, so the socket need not linger once the request is
+   * complete.
+   */
   #expectNothing(response: Response): void {
     const { req: request } = response
     this.socket.expectsNothing = isWhole(request)
     if (this.socket.expectsNothing) return
-    // Before Node.js ends the connection.
+    // Runs before Node's own listener, which closes the connection.
     response.prependOnceListener('finish', () => {
       this.socket.expectsNothing = request.complete
     })
   }
 
-  /** Whatever has come behind a request that is isolated is lost when its response begins. */
+  /**
+   * Closes the connection after this response if more data followed the isolated request, because
+   * Node.js has dropped that data.
+   */
   #mindTheRest(response: Response, end: number): void {
     const { writeHead } = response
     const mind = (...args: Parameters<typeof writeHead>) => {
@@ -299,7 +337,7 @@ export class HttpConnection extends Progress implements Work {
     response.writeHead = mind as typeof writeHead
   }
 
-  /** Whether the app works on a response, even if its client has gone. */
+  /** Whether the app is still working on a response, even if the client has disconnected. */
   readonly #isAtWork = (): boolean => {
     if (this.state === 'waits') return false
     if (this.#abandoned !== undefined) return this.#abandoned.some(({ isOver }) => !isOver)
@@ -307,8 +345,8 @@ export class HttpConnection extends Progress implements Work {
   }
 
   /**
-   * Gives the slot back if the kernel has the latest response. It has those before it, too, since Node.js sends them in turn.
-   * The rest of the request may still be coming.
+   * Releases the slot once the latest response is flushed. Node.js sends responses in order, so
+   * earlier ones are flushed too. The request body may still be arriving.
    */
   #settle(now: number): void {
     const latest = this.#latest
@@ -327,7 +365,7 @@ export class HttpConnection extends Progress implements Work {
       if (socket.destroyed) {
         if (!response.writableFinished) this.#slot?.clientGone()
       } else if (!this.isOver) this.#settle(performance.now())
-      // Node.js has already done this, unless the app itself has sent `Connection: keep-alive`.
+      // Node.js has already done this, unless the app set `Connection: keep-alive` itself.
       else if (response === this.#latest) socket.destroySoon()
     })
   }
@@ -337,41 +375,44 @@ export class HttpConnection extends Progress implements Work {
   }
 
   /**
-   * Answers with 503, as the parent does with connections that wait in the backlog, if nothing was sent yet. With `hasSlot` the
-   * app has had its slot for longer than connectionTimeout; otherwise there was none within shedAfter.
+   * Sends a 503 if no response has started, as the parent does for connections in the backlog. With
+   * `hasSlot`, the request exceeded connectionTimeout; otherwise it got no slot within shedAfter.
    */
   refuse(hasSlot: boolean): boolean {
     this.#waiting.length = 0
     this.wait?.end()
     const [response] = this.#open ?? []
-    // In another protocol only the app can speak. An offer of one has no response.
+    // After an Upgrade only the app may write to the socket, and an Upgrade has no response object.
     const isApps = hasSlot && (this.phase !== 'busy' || response === undefined)
     if (isApps || response?.headersSent || !this.socket.writable) return false
     this.phase = 'over'
     this.#unanswered = 503
-    // The app has not got what waited, so nobody waits until it stops.
+    // The app never saw the queued requests, so do not wait for them to end.
     if (!hasSlot) this.#open = undefined
     refuseBusy(this.socket)
     return true
   }
 
-  /** The next response announces the end, if there is one in time. */
+  /** Makes the pending response close the connection, unless its headers are already sent. */
   kidLeaves(): void {
     if (this.state === 'runs' && this.#latest?.headersSent === false) this.#tell(this.#latest)
   }
 
-  /** Ends the connection if it has no request: it is idle, or its client came some time ago and has sent nothing. */
+  /**
+   * Closes the connection if it is idle between requests, or if its client connected a while ago
+   * and has sent nothing.
+   */
   endIfIdle(): void {
     if (this.idleSince !== undefined || this.isSilentAt(performance.now())) this.#endIfResting()
   }
 
-  /** Drops the connection, because there are too many, or because its client takes nothing. */
+  /** Destroys the connection, because the kid has too many or the client has stopped reading. */
   drop(): void {
     this.#slot?.cut()
     this.socket.destroy()
   }
 
-  /** Checks the limits. Called every `beat` milliseconds. */
+  /** Checks the timeouts. Called every `tickMs`. */
   look(now: number, beat: number): void {
     if (this.#slot?.isDetached) {
       this.#sending?.stop()
@@ -384,11 +425,12 @@ export class HttpConnection extends Progress implements Work {
       }
       this.#sending?.look()
     }
-    // The client is not to blame while its request waits.
+    // Time spent waiting for a slot does not count against the client.
     if (this.state === 'waits') super.forgive(beat)
-    // The rest of the request may have come after the response.
+    // The rest of the request body may have arrived after the response.
     this.#settle(now)
-    // All that the app has attached to its last request would live as long as the connection.
+    // Otherwise everything that the app attached to the last request would live as long as the
+    // connection.
     if (this.phase === 'idle') this.#latest = undefined
     const latest = this.#latest
     if (!this.isLate(now, beat, latest?.req)) return
@@ -396,7 +438,8 @@ export class HttpConnection extends Progress implements Work {
       this.#endIfResting()
       return
     }
-    // The client is too slow. Unless it has its response, it gets 408 or what a listener for `clientError` does, as in Node.js.
+    // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener
+    // sends, unless it already has its response.
     this.#slot?.cut()
     const isAnswered = this.phase === 'busy' && latest?.writableFinished === true
     if (!isAnswered) this.socket.emit('error', timeoutError())
@@ -409,14 +452,13 @@ export class HttpConnection extends Progress implements Work {
   }
 
   /*
-   * The client may be sending a request just now. If it has arrived, it is read first, and served. If it arrives later, the
-   * connection is closed and no app has seen the request. So the client can send it again, as with any connection that is kept
-   * alive.
+   * A request may be in flight right now. If it has arrived, it is read first and served. If it
+   * arrives later, the app never sees it, so the client can retry as after any keep-alive close.
    */
   #endIfResting(): void {
     afterReading(() => {
       if (!this.isResting) return
-      // The client has its last response, so nothing is lost if it sends more and is reset.
+      // The client already has its last response, so an RST loses nothing.
       this.socket.expectsNothing = true
       this.#end()
     })

@@ -1,4 +1,7 @@
-/** The HTTP connections of a kid. Finds them by socket, checks their limits, ends idle ones under pressure or in a drain. */
+/**
+ * The HTTP connections of one server in a kid. Checks their timeouts, and closes idle ones when
+ * there are too many or the kid drains.
+ */
 
 import type { Server } from 'node:http'
 import type { ServerHttp2Session } from 'node:http2'
@@ -26,15 +29,15 @@ interface Carrier {
 
 type Connection = HttpConnection | Http2Connection
 
-/** Node.js does not document the name of the accepted socket below an encrypted one. */
+/** `_parent` is Node's undocumented reference to the TCP socket under a TLS socket. */
 type Encrypted = TLSSocket & { readonly _parent?: ConnectionSocket }
 
 export class HttpConnections implements Shared {
   readonly limits: HttpLimits
   readonly notes: Notes
-  /** Called each time the last connection has closed. */
+  /** Called whenever the last open connection closes. */
   onNone = () => {}
-  /** The kid that has these connections; undefined before the first. */
+  /** Undefined until the first connection. */
   kid: Kid | undefined
   readonly proxies = new Proxies()
   readonly #server: Server
@@ -48,14 +51,14 @@ export class HttpConnections implements Shared {
     this.notes = notesOf(server)
   }
 
-  /** How many connections are open. */
+  /** The number of open connections. */
   get count(): number {
     return this.#open.size
   }
 
-  /** Gives the server a connection that it has admitted. It may be encrypted already. */
+  /** Passes an admitted connection, plain or TLS, to the server. */
   begin(socket: Socket, kid: Kid): void {
-    // In HTTP, a client that has ended its side still wants its response.
+    // In HTTP, a client that half-closes still expects its response.
     ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
     withCause(() => {
       const connection = this.#add(socket, kid)
@@ -64,7 +67,7 @@ export class HttpConnections implements Shared {
     })
   }
 
-  /** Adds a connection, until its socket closes. */
+  /** Tracks a connection until its socket closes. */
   #add(socket: Socket, kid: Kid): HttpConnection {
     this.#heed(kid)
     const connection = new HttpConnection(socket, kid, this)
@@ -80,7 +83,7 @@ export class HttpConnections implements Shared {
     return connection
   }
 
-  /** The client of an accepted socket speaks by an encrypted one from now on. */
+  /** Moves a connection from its TCP socket to the TLS socket that now wraps it. */
   encrypt(encrypted: Encrypted): void {
     const { _parent: accepted } = encrypted
     const before = connectionOf(accepted)
@@ -90,7 +93,7 @@ export class HttpConnections implements Shared {
     this.#forget(before)
   }
 
-  /** A connection speaks HTTP/2 from now on. Returns undefined if preforkd did not give it to the app. */
+  /** Switches a connection to HTTP/2. Returns undefined if preforkd did not accept its socket. */
   become(session: ServerHttp2Session): Http2Connection | undefined {
     const before = connectionOf(session.socket)
     if (before === undefined) return undefined
@@ -105,14 +108,18 @@ export class HttpConnections implements Shared {
 
   #forget(connection: Connection): void {
     const carrier = connection.socket as Carrier
-    // See `closed` in kid/kernel/loop/connections.ts.
+    // Drop the reference, because V8 may retain a closed socket: see `closed` in
+    // kid/kernel/loop/connection.ts.
     if (connection.socket.destroyed && carrier[connectionOfSocket] === connection) {
       carrier[connectionOfSocket] = undefined
     }
     if (this.#open.delete(connection) && this.#open.size === 0) this.onNone()
   }
 
-  /** Every `kid` object stands for the same process. But requests that warm the kid have no slot. */
+  /**
+   * Subscribes to the kid's events. All `kid` objects stand for the same process, but warm-up
+   * requests have no slot, so this runs for every connection.
+   */
   #heed(kid: Kid): void {
     const slot = slotOf(kid)
     if (!this.limits.given.includes('drainGrace')) slot?.onUnpark(this.#endIdle)
@@ -121,15 +128,18 @@ export class HttpConnections implements Shared {
     this.kid = kid
     const begin = () => {
       for (const connection of this.#open) connection.kidLeaves()
-      // In this time, a client's next response can announce that the connection ends. Then no request is lost.
-      // The timer must not keep the kid alive: without connections there is nothing to wait for.
+      // During the grace period, each client's next response can carry `Connection: close`, so that
+      // no request is lost. The timer is unref'd: without connections there is nothing to wait for.
       this.#ending = setTimeout(this.#endIdle, this.limits.drainGrace).unref()
     }
     if (kid.signal.aborted) begin()
     else kid.signal.addEventListener('abort', begin, { once: true })
   }
 
-  /** A client that has just come is not idle yet, so this looks again until none is left. */
+  /**
+   * Repeats until no connection is left, because a client that has just connected does not count as
+   * idle yet.
+   */
   readonly #endIdle = (): void => {
     clearTimeout(this.#ending)
     for (const connection of this.#open) connection.endIfIdle()
@@ -137,8 +147,8 @@ export class HttpConnections implements Shared {
   }
 
   /**
-   * Ends `excess` connections. First those whose client has never sent anything, the oldest first: no client has been
-   * promised anything there. Then those that have been idle longest.
+   * Closes `excess` connections: first those that never sent anything, oldest first, because they
+   * lose nothing; then the longest idle.
    */
   readonly #makeRoom = (excess: number): void => {
     const now = performance.now()
@@ -152,7 +162,7 @@ export class HttpConnections implements Shared {
   }
 
   #lookLater(): void {
-    // An app may have changed the limits of its own server.
+    // Recomputed each time, because the app may change its server's timeouts.
     const beat = beatOf(this.limits)
     const due = performance.now() + beat
     this.#timer = setTimeout(() => this.#look(beat, due), beat).unref()
@@ -163,13 +173,13 @@ export class HttpConnections implements Shared {
     const now = performance.now()
     const heldUp = now - due
     for (const connection of this.#open) {
-      // An app may have removed all listeners of a socket, ours too.
+      // The app may have removed all of the socket's listeners, including ours.
       if (connection.socket.destroyed) this.#forget(connection)
-      // An app has blocked the process. What clients have sent in that time is read after this.
+      // The event loop was blocked. Data that clients sent meanwhile has not been read yet.
       else if (heldUp > beat) connection.forgive(heldUp)
       else connection.look(now, beat)
     }
-    // Without connections there is no timer, so an idle kid sleeps.
+    // No timer runs without connections, so an idle kid can sleep.
     if (this.#open.size > 0) this.#lookLater()
   }
 }

@@ -1,13 +1,13 @@
-/** What the head of a request means for the connection. Read when it comes. */
+/** Inspects and rewrites the request headers that affect the connection. */
 
 import type { IncomingMessage } from 'node:http'
 import { parseError } from './refusals.js'
 
 /**
- * Finds faults that the parser of Node.js lets pass:
- * - more than one `Host`: a proxy may read one and the app the other, and so see different requests (RFC 9112, 3.2: a
- *   server must answer 400);
- * - no version, as in HTTP/0.9: no client today sends that on purpose.
+ * Finds errors that Node's parser accepts:
+ * - More than one `Host` header. A proxy and the app might each use a different one (RFC 9112, 3.2
+ *   requires a 400).
+ * - No HTTP version, as in HTTP/0.9, which no current client sends on purpose.
  */
 export function faultOf({ httpVersionMajor, rawHeaders }: IncomingMessage): Error | undefined {
   if (httpVersionMajor < 1) return parseError('HPE_INVALID_VERSION', 'Invalid HTTP version')
@@ -21,12 +21,12 @@ export function faultOf({ httpVersionMajor, rawHeaders }: IncomingMessage): Erro
 }
 
 /**
- * Whether the whole request has come, or only its head was announced. (`complete` is still false if the app answers a
- * request without a body in the same call that delivers it.)
+ * Whether the request is complete or has no body. `request.complete` alone is not enough: it is
+ * still false while a request without a body is answered synchronously.
  */
 export function isWhole(request: IncomingMessage): boolean {
   if (request.complete) return true
-  // Not through `headers`: Node.js builds that object only when it is read.
+  // Avoid `headers`, which Node.js builds lazily.
   const { rawHeaders } = request
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] as string
@@ -37,12 +37,12 @@ export function isWhole(request: IncomingMessage): boolean {
   return true
 }
 
-/** Whether a request has no effect but its response (RFC 9110, 9.2.1). */
+/** Whether the method is safe, that is, free of side effects (RFC 9110, 9.2.1). */
 export function isSafeMethod(method: string | undefined): boolean {
   return method === 'GET' || method === 'HEAD' || method === 'OPTIONS'
 }
 
-/** Names and values in turn, without what belongs to an offer. */
+/** Returns `rawHeaders` without the headers that request an Upgrade. */
 export function withoutOffer(rawHeaders: readonly string[]): string[] {
   const rest: string[] = []
   for (let i = 0; i < rawHeaders.length; i += 2) {
@@ -58,15 +58,16 @@ export function withoutOffer(rawHeaders: readonly string[]): string[] {
   return rest
 }
 
-/** The options of a `Connection` header without those of an offer. */
+/** Removes the Upgrade tokens from a `Connection` header value. */
 function plainOptions(value: string): string {
   const options = value.split(',').map((option) => option.trim())
   return options.filter((option) => !/^(upgrade|http2-settings)$/i.test(option)).join(', ')
 }
 
-/** Removes the offer from a request that Node.js has read already. */
+/** Removes the Upgrade headers from a request that Node.js has already parsed. */
 export function removeOffer(request: IncomingMessage): void {
-  // Node.js makes both when they are first asked for, and then wants as many raw headers as have come.
+  // Read these first: Node.js builds them lazily, and expects `rawHeaders` to have its original
+  // length.
   const { headers, headersDistinct } = request
   request.rawHeaders = withoutOffer(request.rawHeaders)
   const connection = plainOptions(headers.connection ?? '')

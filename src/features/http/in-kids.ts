@@ -1,4 +1,4 @@
-/** HTTP, for a handler module that exports an app. */
+/** Serves HTTP for a handler module that exports an app. */
 
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'

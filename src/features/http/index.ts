@@ -1,4 +1,4 @@
-/** The public API of `preforkd/http`: re-exports, nothing else. */
+/** The public API of `preforkd/http`. Only re-exports. */
 
 export type { HttpOptions } from './limits/limits.js'
 export { kidOf } from './requests.js'

@@ -1,66 +1,73 @@
-/** Decides how many idle connections a kid keeps for proxies near by. Asked for each of their requests. */
+/** Decides, per request, how many idle keep-alive connections from local proxies a kid keeps. */
 
 /*
- * A request on a kept connection must go to the kid that has the connection, even if that is busy with another one. On a new
- * connection it would go to an idle kid, but a bit later. So few connections are best if requests differ much, and many if not.
- * Kids find out by trying: one in which requests wait keeps a single idle connection, or none if it kept one, and later twice as
- * many again and again. Once some kids keep none, new connections go to these, and the others can keep theirs.
+ * A request on a keep-alive connection must go to the kid that holds it, even if that kid is busy.
+ * On a new connection it would reach an idle kid, slightly later. So few connections are best when
+ * request costs vary a lot, and many when they do not.
+ *
+ * Kids adapt: one whose requests wait cuts its limit to 1, or from 1 to 0, and later doubles it
+ * repeatedly. Once some kids keep none, new connections go to those, and the others can keep
+ * theirs.
  */
 
-/** The part of the count of waits that remains after one more request: it is about the last 100. */
+/** Decay of the wait count per request, so that it covers roughly the last 100. */
 const memory = 0.99
-/** With more waits than this in the count, fewer connections are kept. */
+/** The limit is cut when the wait count exceeds this. */
 const mostWaits = 2
-/** Until a change has its effect, in milliseconds, waits do not count: its connections end one by one. */
+/** Waits are ignored for this long after a change, because connections close only one at a time. */
 const settlesIn = 1_000
-/** So long after its start, in milliseconds, V8 still compiles what a kid runs. That makes requests wait, and will pass. */
+/** Waits are ignored for this long after startup, while V8 is still compiling the hot code. */
 const coldFor = 5_000
-/** How long, in milliseconds, a kid waits before it keeps more. */
+/** The limit doubles after this long without a change. */
 const growsAfter = 20_000
-/** After so many requests of which none has waited, it keeps more at once. */
+/** The limit also doubles after this many consecutive requests without a wait. */
 const enoughCalm = 1_000
 /**
- * How many connections all kids may end in a second. Each blocks a port of the proxy for a minute, and to one address it has 28,000
- * of them.
+ * For all kids together. Each close leaves a port of the proxy in TIME_WAIT for a minute, and a
+ * proxy has 28,000 ports per destination.
  */
 const mostEnds = 400
-/** How much of its share in the future, in milliseconds, a kid may use at once. */
+/** How far ahead a kid may spend its share of that rate. */
 const burst = 1_000
 
-/** A request that has waited for so many milliseconds is the last of its connection, however far its client is. */
+/** A request that waited this long closes its connection, even if the client is remote. */
 export const longWait = 200
 
 export interface Keeping {
-  /** How many idle connections the kid keeps. */
+  /** The maximum number of idle connections that the kid keeps. */
   most: number
-  /** How many requests have waited lately. */
+  /** A decaying count of recent requests that had to wait. */
   waits: number
-  /** How many requests have come since one has waited, or since `most` was last changed. */
+  /** Requests since the last wait or the last change of `maxIdle`. */
   calm: number
-  /** When that was. Waits count from `settlesIn` after that. */
+  /** When `maxIdle` last changed. */
   changedAt: number
-  /** The share of this kid in `mostEnds` is used up until then. It may be ahead by `burst`. */
+  /**
+   * The kid's share of `maxClosesPerSecond` is spent up to this time, which may be `burstMs` ahead.
+   */
   endedUntil: number
 }
 
-/** A kid keeps all connections until it knows better. */
+/** A new kid keeps all its connections. */
 export function newKeeping(now: number): Keeping {
   const changedAt = now + coldFor - settlesIn
   return { most: Number.POSITIVE_INFINITY, waits: 0, calm: 0, changedAt, endedUntil: 0 }
 }
 
-/** What is known when a request begins. */
+/** The inputs of the policy at the start of a request. */
 export interface Begun {
   readonly now: number
-  /** The request has waited behind others, although another kid was idle. */
+  /** The request waited behind others although another kid was idle. */
   readonly hasWaited: boolean
-  /** How many other connections of proxies are idle in this kid. */
+  /** The number of other idle proxy connections in this kid. */
   readonly idle: () => number
-  /** How many kids there may be. */
+  /** The maximum number of kids. */
   readonly kids: number
 }
 
-/** A request begins. Returns whether its connection should end with the response. */
+/**
+ * Updates the policy for a new request. Returns whether to close the connection after the response.
+ */
 export function endsWith(keeping: Keeping, { now, hasWaited, idle, kids }: Begun): boolean {
   const age = now - keeping.changedAt
   keeping.waits = keeping.waits * memory + Number(hasWaited && age >= settlesIn)

@@ -1,29 +1,35 @@
-/** Notes the requests of a server, for all who want to know of them: the scoreboard, the access log. There is one for each server. */
+/**
+ * Reports the start and end of each request of a server to observers, such as the scoreboard and
+ * the access log.
+ */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Kid } from '../../kid/kernel/handler/handler.js'
 
-/** The status of a request whose client went away before its answer, as nginx writes. */
+/** The status that nginx logs when a client disconnects before its response. */
 export const clientHasGone = 499
 
-/** One request. Times are those of `performance.now`. */
+/** One request. Times are on the `performance.now()` clock. */
 export interface Note {
   readonly begun: number
-  /** As the client has sent them. Apps change those of the request: routers cut the path off where they stand. */
+  /**
+   * As sent by the client. Apps modify the request object: routers strip their mount path from
+   * `url`.
+   */
   readonly method: string
   readonly url: string
-  /** When its response was over, and its status. Set before readers hear of that. */
+  /** The end time and status of the response. Set before the observers are called. */
   ended: number
   status: number
-  /** What each reader has kept. */
+  /** The value that each observer returned from `onRequest`. */
   readonly kept: unknown[]
 }
 
-/** Who wants to know of requests. */
+/** Receives the start and end of each request. */
 export interface Reader<Kept = unknown> {
-  /** A request has come. What this returns is given back when its response is over. */
+  /** Called for a new request. The return value is passed to `onResponseEnd`. */
   begins(request: IncomingMessage, begun: number, kid: Kid): Kept
-  /** The response is over: the client has it, or has gone. */
+  /** Called when the response has been sent or the client has disconnected. */
   ends?(kept: Kept, note: Note, response: ServerResponse): void
 }
 
@@ -34,7 +40,7 @@ export class Notes {
     this.#readers.push(reader as Reader)
   }
 
-  /** A request has come. Returns its note; undefined if nobody wants one. */
+  /** Reports a new request. Returns its record, or undefined if there are no observers. */
   begin(request: IncomingMessage, begun: number, kid: Kid): Note | undefined {
     if (this.#readers.length === 0) return undefined
     const { method = '', url = '' } = request
@@ -43,7 +49,7 @@ export class Notes {
     return { begun, method, url, ended: 0, status: 0, kept }
   }
 
-  /** Its response is over. `otherwise`: the status if no head was sent. */
+  /** Reports the end of a response. `fallbackStatus` is used if no headers were sent. */
   end(note: Note, response: ServerResponse, otherwise: number, now: number): void {
     note.ended = now
     note.status = response.headersSent ? response.statusCode : otherwise
@@ -54,14 +60,14 @@ export class Notes {
 }
 
 /**
- * These get each server of this process whose requests may be noted. `isHttp`: it speaks HTTP. Features add themselves before there
- * is a server.
+ * Callbacks for each server in this process, HTTP or not, whose requests can be observed. Features
+ * register here before the first server exists.
  */
 export const whoSeeServers: ((server: Server, isHttp: boolean) => void)[] = []
 
 const all = new WeakMap<Server, Notes>()
 
-/** The notes of a server. */
+/** Returns the observers of a server, created on first use. */
 export function notesOf(server: Server): Notes {
   const notes = all.get(server) ?? new Notes()
   all.set(server, notes)

@@ -1,4 +1,7 @@
-/** Lets an app use a copy of preforkd/http that is older than its kid. */
+/**
+ * Gives `kid` objects a version 1 `Slot`, for apps that import an older preforkd/http than their
+ * kid runs.
+ */
 
 import { slotOf } from '../../kid/kernel/contract.js'
 import { slot1OfKid } from '../../kid/kernel/handler/shared-names.js'
@@ -13,7 +16,7 @@ export function attach({ inheritance }: OwnKid): KidFeature {
     get(this: KidHandle) {
       const slot = slotOf(this)
       const value = slot && slotOfVersion1(slot, shedAfter)
-      // From now on the same.
+      // Cache the adapter on the instance.
       Object.defineProperty(this, slot1OfKid, { value })
       return value
     },

@@ -1,11 +1,14 @@
-/** The connections of proxies near by: which ones are idle, and which should end so that the next request reaches a free kid. */
+/**
+ * Tracks keep-alive connections from local proxies, and decides which to close so that the next
+ * request reaches an idle kid.
+ */
 
 import type { Slot } from '../../kid/kernel/contract.js'
 import { endsWith, longWait, newKeeping } from './keeping.js'
 import type { Progress } from './limits/progress.js'
 
 export class Proxies {
-  /** Only those whose clients can open another one at little cost: they do not encrypt. */
+  /** Plain connections only, because reopening a TLS connection is expensive. */
   readonly #connections = new Set<Progress>()
   readonly #keeping = newKeeping(performance.now())
 
@@ -18,8 +21,9 @@ export class Proxies {
   }
 
   /**
-   * A request of any client begins. Returns whether the next one had better come on a new connection. `isFirst`: of its connection,
-   * so it has not waited because that was kept.
+   * Called for each request of any client. Returns whether the client should reconnect for its next
+   * request. The wait of a connection's first request is ignored, because keep-alive did not cause
+   * it.
    */
   shouldMove(connection: Progress, slot: Slot, isFirst: boolean, now: number): boolean {
     const waited = isFirst ? 0 : (slot.waitedAt?.(now) ?? 0)

@@ -1,21 +1,24 @@
-/** What a client gets in place of the app's answer: 400 for a fault in its request, 408 if it is slow, 503 if there is no slot. */
+/**
+ * Errors that a client gets instead of the app's response: 400 for a bad request, 408 for a
+ * timeout, 503 if there is no slot.
+ */
 
 import type { Socket } from 'node:net'
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 
-/** What the parser of Node.js makes for a fault that it finds itself. */
+/** Creates an error shaped like those of Node's HTTP parser. */
 export function parseError(code: string, reason: string): Error {
   return Object.assign(new Error(`Parse Error: ${reason}`), { code, reason, bytesParsed: 0 })
 }
 
-/** What Node.js makes if a client of a listening server is too slow. */
+/** Creates the error that Node.js emits when a request times out. */
 export function timeoutError(): Error {
   return Object.assign(new Error('request timeout'), { code: 'ERR_HTTP_REQUEST_TIMEOUT' })
 }
 
 /**
- * Answers with 503 past the app's response, and ends the connection. The response belongs to the app, which may still write to
- * it.
+ * Writes a 503 directly to the socket and closes it. The response object is bypassed, because the
+ * app may still write to it.
  */
 export function refuseBusy(socket: Socket): void {
   const date = new Date().toUTCString()

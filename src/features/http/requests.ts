@@ -1,4 +1,7 @@
-/** The requests of an app: finds their kid, gives them to the app, and answers those with which the app fails. */
+/**
+ * Dispatches requests to the app, finds the kid of a request, and responds with a 500 when the app
+ * fails.
+ */
 
 import { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -12,7 +15,7 @@ interface Carrier {
   readonly [kidOfSocket]?: Kid
 }
 
-/** Whether a request has come by a connection of preforkd, in HTTP/1 or HTTP/2. */
+/** Whether an HTTP/1 or HTTP/2 request arrived on a connection that preforkd accepted. */
 export function isOfKid(request: { readonly socket?: Socket }): boolean {
   return (request.socket as Carrier | undefined)?.[kidOfSocket] !== undefined
 }
@@ -26,13 +29,13 @@ export function kidOf(request: { readonly socket: Socket }): Kid {
   return kid
 }
 
-/** The events of a server that ask for a response. */
+/** The server events that need a response. */
 const requestEvents = ['request', 'checkContinue', 'checkExpectation']
 
-/** Gives a request to the app by `give`, which returns false if the app has no listener for it. */
+/** Calls `dispatch`, which returns false if the app has no listener for the request. */
 export function answer(response: ServerResponse, give: () => boolean): void {
   try {
-    // The app may serve only WebSockets. Without this, the client would wait for ever.
+    // The app may serve only WebSockets. Without a 404 the client would wait forever.
     if (give() === false) response.writeHead(404, { 'Content-Length': 0 }).end()
   } catch (error) {
     fail(error, response)
@@ -40,14 +43,14 @@ export function answer(response: ServerResponse, give: () => boolean): void {
 }
 
 /**
- * Catches what promises of the app's listeners reject with. Node.js does that for emitters made with `captureRejections`. To
- * call the constructor again turns it on for a server that is there already, and leaves its listeners alone.
+ * Catches rejected promises of the app's listeners by turning on `captureRejections`. Calling the
+ * EventEmitter constructor again does that for an existing server and keeps its listeners.
  */
 export function catchRejections(server: Server): void {
   EventEmitter.call(server, { captureRejections: true })
   const caught = (error: unknown, event: string, ...args: [IncomingMessage, ServerResponse]) => {
     if (requestEvents.includes(event) && isOfKid(args[0])) fail(error, args[1])
-    // Nobody would have caught it.
+    // For other events, keep it an unhandled rejection.
     else void Promise.reject(error)
   }
   Object.assign(server, { [EventEmitter.captureRejectionSymbol]: caught })
@@ -56,8 +59,8 @@ export function catchRejections(server: Server): void {
 type Listener = (...args: [IncomingMessage, ServerResponse]) => unknown
 
 /**
- * Notes the promises of the app's listeners, which say best when the app is done with a request. Replaces the listeners that are
- * there already.
+ * Wraps the app's existing `request` listeners to record their promises, which are the best sign
+ * that a request is done.
  */
 export function notePromises(server: Server): void {
   const listeners = server.rawListeners('request') as Listener[]
@@ -65,21 +68,23 @@ export function notePromises(server: Server): void {
   for (const listener of listeners) {
     const noting = function (this: Server, ...args: Parameters<Listener>) {
       const [request, response] = args
-      // Programs emit events of their servers themselves, with objects of their own.
+      // Programs may emit server events themselves, with their own objects.
       if (!isOfKid(request)) return Reflect.apply(listener, this, args)
       const before = countListeners(response)
       const returned = Reflect.apply(listener, this, args)
-      // Most are answered in the call.
+      // Most requests are answered synchronously.
       if (!response.writableEnded) noteApp(response, before, returned)
       return returned
     }
-    // By this property Node.js finds the app's own function, when the app lists or removes its listeners. `once` sets it too.
+    // Node.js uses the `listener` property to find the original function in `listeners()` and
+    // `off()`. Wrappers made by `once` already have it.
     server.on('request', 'listener' in listener ? listener : Object.assign(noting, { listener }))
   }
 }
 
 /**
- * An error in the app ends only its own request, as an error in a handler of plain connections ends only its connection.
+ * An error in the app fails only its own request, just as an error in a socket handler closes only
+ * its connection.
  */
 function fail(error: unknown, response: ServerResponse): void {
   const kid = kidOf(response.req)
@@ -97,7 +102,7 @@ function fail(error: unknown, response: ServerResponse): void {
   const reason = 'Internal Server Error'
   const text = `${reason}\n`
   const headers = { 'Content-Type': 'text/plain', 'Content-Length': text.length }
-  // Give the reason too. Otherwise the response would keep the one that the app had set. HTTP/2 has none.
+  // Pass the reason phrase too, or the one that the app set would remain. HTTP/2 has none.
   if (response.req.httpVersionMajor > 1) response.writeHead(500, headers)
   else response.writeHead(500, reason, headers)
   response.end(text)

@@ -1,4 +1,7 @@
-/** One HTTP/2 connection of a kid: which streams it has, when it needs a slot, and how its client hears that it ends. */
+/**
+ * One HTTP/2 connection in a kid: tracks its streams, checks its timeouts and closes it gracefully
+ * with GOAWAY.
+ */
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -10,15 +13,16 @@ import { afterReading } from './after-reading.js'
 import { type HttpLimits, keptForProxies } from './limits/limits.js'
 import { Http2Request } from './stream.js'
 
-/** A GOAWAY with this number refuses no stream that the client has begun (RFC 9113, 6.8). */
+/**
+ * A GOAWAY with this stream id rejects none of the streams that the client has started (RFC 9113,
+ * 6.8).
+ */
 const lastPossibleStream = 2 ** 31 - 1
 const noError = 0
-/** The client has this long, in milliseconds, to answer that it has heard the GOAWAY. */
+/** How long to wait for the PING ack that confirms the first GOAWAY. */
 const heardWithin = 1_000
 
-/*
- * Each stream needs a slot, as each request of HTTP/1 does. The connection is parked while it has none.
- */
+/* Each stream needs a slot, like an HTTP/1 request. A connection without streams is parked. */
 export class Http2Connection {
   readonly socket: Socket
   readonly #kid: Kid
@@ -26,9 +30,9 @@ export class Http2Connection {
   readonly #slot: Slot | undefined
   readonly #limits: HttpLimits
   readonly #requests = new Set<Http2Request>()
-  /** Also those whose client has gone while the app still works for them. */
+  /** Also includes requests that the app is still working on after their stream closed. */
   readonly #served = new Set<Http2Request>()
-  /** When the connection was last without a request. */
+  /** When the connection last became idle. */
   #since = performance.now()
   #saysGoodbye = false
   #timer: NodeJS.Timeout | undefined
@@ -47,23 +51,24 @@ export class Http2Connection {
     if (kid.signal.aborted) this.#sayGoodbye()
   }
 
-  /** Since when the connection is idle; undefined if it is not. */
+  /** When the connection became idle; undefined if it is busy or closing. */
   get idleSince(): number | undefined {
     return this.#requests.size === 0 && !this.#saysGoodbye ? this.#since : undefined
   }
 
-  /** A client of HTTP/2 has always sent something: without that there is no session. */
+  /** Always false: a session exists only after the client has sent something. */
   isSilentAt(): boolean {
     return false
   }
 
-  /** A request has come. `give` gives it to the app, now or once there is a slot. */
+  /** Handles a new stream. `dispatch` passes it to the app, now or when a slot is free. */
   take(
     stream: ServerHttp2Stream & { [kidOfSocket]?: Kid },
     headers: IncomingHttpHeaders,
     give: () => void,
   ): void {
-    // The `socket` of a request shows what its stream has, once the session has ended.
+    // After the session has closed, `request.socket` is a proxy for the stream, so tag the stream
+    // too.
     stream[kidOfSocket] = this.#kid
     const over = () => this.#served.delete(request)
     const request = new Http2Request(stream, headers, this.#slot, this.#limits, over)
@@ -84,7 +89,10 @@ export class Http2Connection {
     afterReading(() => this.#sayGoodbye())
   }
 
-  /** A client that was told already need not be waited for: without a request, Node.js reads no more after a GOAWAY. */
+  /**
+   * If GOAWAY was already sent, close now: Node.js stops reading after a GOAWAY when there are no
+   * streams, so no ack will come.
+   */
   endIfIdle(): void {
     afterReading(() => {
       if (this.#requests.size > 0) return
@@ -105,13 +113,13 @@ export class Http2Connection {
     const age = now - this.#since
     const { keepAliveTimeout, sendTimeout, isUsual } = this.#limits
     if (this.#session.destroyed) {
-      // A client need not close its side when the session is over.
+      // The client may keep its socket open after the session has ended.
       if (age >= LINGER_TIME) this.socket.destroy()
     } else if (this.#session.closed) {
-      // The session is not over while the client does not take the rest.
+      // The session stays open until the client has read the remaining data.
       if (age >= sendTimeout) this.drop()
     } else if (age >= keepAliveTimeout) {
-      // A proxy near by is to end the connection itself.
+      // A local proxy should be the one to close the connection.
       const isKept = age < keptForProxies && isUsual && this.#slot?.isNear === true
       if (!isKept) this.#sayGoodbye()
     }
@@ -123,9 +131,9 @@ export class Http2Connection {
   }
 
   /**
-   * Tells the client to send new requests by another connection. Some may be on their way, and are served: the first GOAWAY
-   * refuses none, and what came before the answer to a ping was sent before the client had heard it. The second one, by
-   * `close`, ends the connection after its last stream.
+   * Graceful shutdown. The first GOAWAY rejects no streams, so requests in flight are still served.
+   * The PING ack proves that all of them have arrived. `close()` then sends the final GOAWAY and
+   * ends the connection after its last stream.
    */
   #sayGoodbye(): void {
     const session = this.#session

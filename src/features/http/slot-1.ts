@@ -1,20 +1,23 @@
-/** The slot of a connection in its first version, for an app whose copy of preforkd is older than its kid. */
+/**
+ * Adapts a `Slot` to its version 1 interface, for apps that import an older preforkd than their kid
+ * runs.
+ */
 
 import { type Slot, Work } from '../../kid/kernel/contract.js'
 
-/** A request of HTTP/2, as such a copy knows it. */
+/** An HTTP/2 request, as the older copy represents it. */
 interface Request {
   begin(): void
   expire(): void
 }
 
 /**
- * What such a copy asks. It asks by `resume` and `park` in HTTP/1, and by `beginRequest` and `endRequest` in HTTP/2. `patience`: how
- * long a request may wait.
+ * The older copy calls `resume` and `park` for HTTP/1, and `beginRequest` and `endRequest` for
+ * HTTP/2. `patience` is its name for how long a request may wait, in milliseconds.
  */
 export function slotOfVersion1(slot: Slot, patience: number | undefined) {
   const works = new Map<Request | undefined, Work>()
-  /** The copy begins work itself that need not wait, and gives up itself what has waited for too long. */
+  /** The older copy starts work itself if it need not wait, and times out waiting work itself. */
   const ask = (request: Request | undefined, begin: () => void, expire: () => boolean) => {
     let waits = false
     const before = works.get(request)
@@ -31,7 +34,7 @@ export function slotOfVersion1(slot: Slot, patience: number | undefined) {
   const park = () => slot.end(works.get(undefined))
   const own = {
     patience,
-    /** Set by the copy: answers a request that has had its slot for too long. */
+    /** Set by the older copy. Responds to a request that has held its slot for too long. */
     refuse: undefined as (() => boolean) | undefined,
     resume: (begin: () => void) => ask(undefined, begin, () => own.refuse?.() === true),
     park,
@@ -48,7 +51,7 @@ export function slotOfVersion1(slot: Slot, patience: number | undefined) {
       works.delete(request)
       if (work !== undefined) slot.end(work)
     },
-    /** The kid notices itself that work goes on. */
+    /** No-ops: the kid now detects long-running work itself. */
     stay: () => {},
     heldUp: () => {},
     clientGone: () => slot.clientGone(),

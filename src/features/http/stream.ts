@@ -1,4 +1,7 @@
-/** One request of an HTTP/2 connection: it begins when it has a slot, and its client has limits, as with HTTP/1. */
+/**
+ * One HTTP/2 request. As in HTTP/1, it starts when it has a slot and is subject to the client
+ * timeouts.
+ */
 
 import { AsyncResource } from 'node:async_hooks'
 import type { ServerResponse } from 'node:http'
@@ -13,22 +16,22 @@ import { SendLimit } from './limits/send-limit.js'
 import { clientHasGone, type Notes } from './notes.js'
 import { kidOf } from './requests.js'
 
-/** The code for a stream that ends in the middle of its response (RFC 9113, 7). */
+/** INTERNAL_ERROR, for a stream that is cut off in mid-response (RFC 9113, 7). */
 const internalError = 2
-/** The code by which a client says that it no longer needs a response. */
+/** CANCEL: the client no longer needs the response. */
 const cancel = 8
 
-/** The service by which clients of gRPC hear that a server ends. Its answer never does, and they must hear at once. */
+/** The gRPC health stream. It never ends, and its clients must learn of a shutdown at once. */
 const watchesHealth = '/grpc.health.v1.Health/Watch'
 
-/** On a stream: the response by which the app answers, if it does not use the stream itself. */
+/** Stores a stream's response object, if the app uses the compatibility API. */
 const responseOfStream = Symbol('preforkd.response')
 
 interface Carrier {
   [responseOfStream]?: ServerResponse
 }
 
-/** The app gets a request of HTTP/2 by the events of HTTP/1. */
+/** Records an HTTP/2 request that the app receives through the compatibility API. */
 export function noteResponse(response: ServerResponse, notes: Notes): void {
   const { stream } = response as unknown as { readonly stream: Carrier }
   // Node.js may emit `request` after `checkContinue` for the same request.
@@ -52,17 +55,17 @@ export class Http2Request implements Work {
   readonly #slot: Slot | undefined
   readonly #over: () => void
   readonly #limits: HttpLimits
-  /** Gives the request to the app; undefined once the app has it. */
+  /** Passes the request to the app; undefined once that has happened. */
   #give: (() => void) | undefined
   #sending: SendLimit | undefined
-  /** When the client began to send the request. */
+  /** The start of `requestTimeout`, moved forward as body bytes arrive. */
   #since = performance.now()
-  /** How many bytes of the body have come since the last look. */
+  /** Body bytes received since the last tick. */
   #came = 0
   #hasExpired = false
   #abandoned: Abandoned | undefined
 
-  /** `over` is called when the request needs no slot any more. */
+  /** `onDone` is called when the request has released its slot. */
   constructor(
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
@@ -80,7 +83,9 @@ export class Http2Request implements Work {
     if (!stream.endAfterHeaders) this.#countBytes()
   }
 
-  /** A stream does not say how much of it has come, and a listener for `data` would begin to read. */
+  /**
+   * Wraps `push`, because a stream has no `bytesRead` and a `data` listener would start the flow.
+   */
   #countBytes(): void {
     const stream = this.#stream
     const push = stream.push.bind(stream)
@@ -91,53 +96,56 @@ export class Http2Request implements Work {
     stream.push = counted
   }
 
-  /** Gives the request to the app by `give`, now or once there is a slot. */
+  /** Calls `dispatch` now, or when a slot is free. */
   take(give: () => void): void {
     this.#give = give
     if (this.#slot === undefined) this.begin()
     else this.#slot.ask(this)
-    // It will be called when another request ends. It must not see the AsyncLocalStorage of that request.
+    // The callback will run when another request ends, and must not inherit that request's
+    // AsyncLocalStorage context.
     if (this.state === 'waits') this.#give = AsyncResource.bind(give)
   }
 
-  /** There is a slot. */
+  /** Called when a slot has been assigned. */
   begin(): void {
     const give = this.#give
     this.#give = undefined
-    // The client may have gone while this waited.
+    // The client may have disconnected during the wait.
     if (this.#stream.writable) give?.()
   }
 
-  /** Whether the client has what there is of its answer. `isQuiet`: nothing has passed on its connection for some time. */
+  /**
+   * Whether this is a long-lived response with no buffered output. `isQuiet`: the connection has
+   * had no recent traffic.
+   */
   rests(isQuiet: boolean): boolean {
     const { headersSent, writableLength } = this.#stream
     return headersSent && writableLength === 0 && (isQuiet || this.#path === watchesHealth)
   }
 
-  /** The stream has closed. */
   closed(): void {
     if (this.#abandoned === undefined || this.#abandoned.isOver) this.#end()
   }
 
-  /** The stream closes before the app has ended its response. Nobody has been told of the end yet. */
+  /** The stream was aborted before the response ended. Runs before the app's listeners. */
   readonly #abandon = (): void => {
     const stream = this.#stream
     const isByClient = stream.rstCode === cancel || stream.session?.destroyed !== false
     if (isByClient && !stream.headersSent) this.#slot?.countAbandoned?.(this)
     const response = this.#stream[responseOfStream]
-    // The app has not got it, or uses the stream itself.
+    // The request was never dispatched, or the app uses the stream API directly.
     if (response === undefined) return
     this.#abandoned = new Abandoned(response, this.#slot?.tellsOfEnd === true, this.#end)
     if (this.#hasExpired) this.#abandoned.expire()
   }
 
-  /** The client has its response, or has gone, and the app does not work for it any more. */
+  /** Releases the slot once the stream has closed and the app has stopped working on it. */
   readonly #end = (): void => {
     this.#slot?.end(this)
     this.#over()
   }
 
-  /** The request has waited for its slot for too long, or has had it for too long. */
+  /** Sends a 503, because the request waited too long for a slot or held it for too long. */
   refuse(hasSlot: boolean): boolean {
     this.#hasExpired = hasSlot
     this.#abandoned?.expire()
@@ -145,7 +153,7 @@ export class Http2Request implements Work {
     return true
   }
 
-  /** Answers in place of the app. If the app has begun its response, that is cut off. */
+  /** Responds instead of the app. If the app's response has started, resets the stream. */
   #answer(status: number): void {
     const stream = this.#stream
     if (stream.destroyed || stream.closed) return
@@ -155,11 +163,11 @@ export class Http2Request implements Work {
     }
     const retry = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
     stream.respond({ ':status': status, ...retry }, { endStream: true })
-    // The client need not send the rest.
+    // Stop the client from sending the rest of the body.
     stream.close()
   }
 
-  /** Checks the limits. Called every `beat` milliseconds. */
+  /** Checks the timeouts. Called every `tickMs`. */
   look(now: number, beat: number): void {
     const stream = this.#stream
     const { requestTimeout, sendTimeout, leastRate } = this.#limits
@@ -173,13 +181,13 @@ export class Http2Request implements Work {
     if (stream.endAfterHeaders) return
     this.#since = begunAfter(this.#since, this.#came, now, leastRate)
     this.#came = 0
-    // The app has not read what has already come. So the delay is the app's, not the client's.
+    // The app has left data unread, so the delay is not the client's fault.
     if (stream.readableLength > 0 || this.state === 'waits') this.#since += beat
     else if (now - this.#since >= requestTimeout && stream.state.remoteClose === 0)
       this.#answer(408)
   }
 
-  /** The kid was blocked for `by` milliseconds, so extend the limits. */
+  /** Extends the timeouts after the event loop was blocked. */
   forgive(by: number): void {
     this.#since += by
     this.#sending?.forgive()

@@ -1,4 +1,4 @@
-/** Requests that offer to speak another protocol. If the app does not take the offer, they are answered as plain ones. */
+/** Handles Upgrade and CONNECT requests. A declined Upgrade is served as an ordinary request. */
 
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
@@ -8,29 +8,32 @@ import { isWhole, withoutOffer } from './heads.js'
 import { arrivalOf } from './server/kinds.js'
 
 /**
- * What a module for `protocol: 'http'` may export as `upgrade`, for WebSockets and the like. To decline the offer, it
- * returns false (or a promise of false) and writes nothing. Then the request is answered as a plain one.
+ * The optional `upgrade` export of a module with `protocol: 'http'`, for WebSockets and the like.
+ * To decline the upgrade, write nothing and return false, or a promise of false. The request is
+ * then served as an ordinary one.
  */
 export type Upgrade = (request: IncomingMessage, socket: Socket, head: Buffer, kid: Kid) => unknown
 
 /**
- * Other versions of HTTP. Clients such as `curl --http2` offer them by default; a client that needs one would ask by ALPN.
+ * Upgrades to other versions of HTTP. Clients such as `curl --http2` send these by default; one
+ * that really needs the version would use ALPN.
  */
 const versionOfHttp = /^(h2c?|HTTP\/[\d.]+|TLS\/[\d.]+)$/i
 
 /*
- * If a server has any listener for `upgrade`, Node.js treats every offer as an upgrade, and the parser lets go of the
- * socket. But a server may ignore an offer (RFC 9110, 7.8). So if an offer is not taken, the request is put back into the
- * socket without the offer, and is read again.
+ * If a server has any `upgrade` listener, Node.js treats every Upgrade header as an upgrade and
+ * detaches its parser. But a server may ignore the header (RFC 9110, 7.8). So a declined request is
+ * unshifted into the socket without the header and parsed again.
  *
- * Since version 26 the parser also reads the body, and keeps the socket until the body has come. So a request can be put
- * back only if it has come whole. If it has not, Node.js is told beforehand that it is no upgrade.
+ * Since Node.js 26 the parser also reads the body, and keeps the socket until it is complete. So
+ * only a complete request can be unshifted. For any other, `shouldUpgradeCallback` declines in
+ * advance.
  */
 const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26
 
 /**
- * Makes Node.js treat an offer of HTTP as a plain request, if the request could not be put back. It asks the server whether a request
- * that offers another protocol is an upgrade.
+ * Wraps `shouldUpgradeCallback`, so that Node.js treats an upgrade to another HTTP version as an
+ * ordinary request if it could not be parsed again.
  */
 export function declineOffersOfHttp(
   server: Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
@@ -41,13 +44,13 @@ export function declineOffersOfHttp(
     if (!ask.call(server, request)) return false
     const connection = connectionOf(request.socket)
     if (connection === undefined || !isOfHttp(request) || isWhole(request)) return true
-    // NaN if the body comes in chunks.
+    // NaN for a chunked body.
     const body = Number(request.headers['content-length'])
     return !connection.isolate(request, headOf(request, request.rawHeaders).length + body)
   }
 }
 
-/** Calls a module's `upgrade` for each offer that its server gets. */
+/** Registers a module's `upgrade` export as the server's `upgrade` listener. */
 export function offerUpgrades(server: Server, upgrade: Upgrade): void {
   server.on('upgrade', async (request: IncomingMessage, socket: Socket, head: Buffer) => {
     const kid = connectionOf(socket)?.kid
@@ -63,12 +66,12 @@ export function offerUpgrades(server: Server, upgrade: Upgrade): void {
   })
 }
 
-/** The arguments of the events by which a client asks to speak another protocol. */
+/** The arguments of the `upgrade` and `connect` events. */
 export type Asked = [request: IncomingMessage, socket: Socket, head: Buffer]
 
 /**
- * Handles an offer to speak another protocol. `give` gives it to the app, once there is a slot. `released` is called after that
- * if the connection lives on.
+ * Handles an `upgrade` or `connect` event. `dispatch` passes it to the app when a slot is free.
+ * `onUpgraded` runs after that, if the socket is still open.
  */
 export function takeUpgrade(
   server: Server,
@@ -79,7 +82,7 @@ export function takeUpgrade(
 ): boolean {
   const connection = connectionOf(socket)
   if (connection === undefined) return give()
-  // After the response that was announced as the last, nothing new begins.
+  // Nothing new starts after a `Connection: close` response.
   if (connection.isOver) return true
   if (event === 'upgrade' && isOfHttp(request)) ignore(server, request, socket, head)
   else {
@@ -96,7 +99,7 @@ function isOfHttp({ headers }: IncomingMessage): boolean {
   return offered.every((name) => versionOfHttp.test(name))
 }
 
-/** Makes the server read the request again, without its offer. */
+/** Makes the server parse the request again, without its Upgrade headers. */
 function ignore(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
   const connection = connectionOf(socket)
   if (connection === undefined || socket.destroyed) return
@@ -107,7 +110,10 @@ function ignore(server: Server, request: IncomingMessage, socket: Socket, head: 
   })
 }
 
-/** The body as it was sent, if the parser has read it. Otherwise it is still in the socket. */
+/**
+ * Re-encodes the body that the parser has consumed. Before Node.js 26 the body is still in the
+ * socket.
+ */
 function parsedBody(request: IncomingMessage): Buffer {
   const body: Buffer = (parsesBodies && request.read()) || Buffer.alloc(0)
   if (!parsesBodies || request.headers['transfer-encoding'] === undefined) return body
@@ -115,7 +121,10 @@ function parsedBody(request: IncomingMessage): Buffer {
   return Buffer.concat([...chunk, '0\r\n\r\n'].map((part) => Buffer.from(part)))
 }
 
-/** The head of a request, with these headers. Latin-1, as Node.js has read it. */
+/**
+ * Serializes the request line and headers. Encode the result as latin1, which is how Node.js
+ * decoded it.
+ */
 function headOf({ method, url, httpVersion }: IncomingMessage, headers: readonly string[]): string {
   let text = `${method} ${url} HTTP/${httpVersion}\r\n`
   for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`

@@ -1,16 +1,19 @@
-/** A request of HTTP/1 that waits in its kid. Keeps Node.js from ending it, as nothing would in the kernel. */
+/**
+ * Shields an HTTP/1 request from Node's timeouts and EOF handling while it waits in a kid, as if it
+ * were still in the backlog.
+ */
 
 import type { Socket } from 'node:net'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
 import { afterReading } from './after-reading.js'
 
-/** What the wait must know of its request. */
+/** What `RequestWait` needs to know about its request. */
 export interface WaitingRequest {
-  /** Whether all of the request has come. */
+  /** Whether the whole request has arrived. */
   isComplete(): boolean
-  /** Whether its response has begun. */
+  /** Whether the response has started. */
   hasResponse(): boolean
-  /** The client has closed its side. Returns whether the request will run all the same. */
+  /** Called when the client has closed its side. Returns whether the request will run anyway. */
   runsWithoutClient(): boolean
 }
 
@@ -18,11 +21,11 @@ export class RequestWait {
   readonly #socket: Socket & Partial<Pick<ConnectionSocket, 'holdsEnd'>>
   readonly #request: WaitingRequest
   readonly #since = performance.now()
-  /** Undefined while the request still waits. */
+  /** Undefined while the request is still waiting. */
   #waitedMs: number | undefined
-  /** Tells Node.js that the client has closed. It would abort the request and drop its body. */
+  /** Delivers the withheld EOF, on which Node.js aborts the request and drops its body. */
   #resumeEnd: (() => void) | undefined
-  /** Reports the timeout that Node.js has found; returns whether the app has handled it. */
+  /** Emits the withheld `clientError` for a timeout. Returns whether the app handled it. */
   #reportTimeout: (() => boolean) | undefined
 
   constructor(socket: Socket, request: WaitingRequest) {
@@ -35,26 +38,26 @@ export class RequestWait {
     }
   }
 
-  /** The request starts, or is refused. */
+  /** Ends the wait, because the request starts or is rejected. */
   end(): void {
     if (this.#waitedMs !== undefined) return
     const socket = this.#socket
     this.#waitedMs = performance.now() - this.#since
     socket.holdsEnd = undefined
-    // `server.timeout` counts from now.
+    // Restart `server.timeout`.
     if (socket.timeout) socket.setTimeout(socket.timeout)
-    // Under Node.js too, the app has the request before the next read finds the end.
+    // As in plain Node.js, the app gets the request before the next read finds the EOF.
     if (this.#resumeEnd !== undefined) afterReading(this.#resumeEnd)
     if (this.#reportTimeout !== undefined) this.#timeOutLater()
   }
 
   /**
-   * Node.js finds that the request has not come within `requestTimeout`. The client gets as much
-   * more time as it has waited. Returns false if it has had that already.
+   * Called when Node's `requestTimeout` fires. Extends it once, by the time spent waiting for a
+   * slot. Returns false if it cannot be extended.
    */
   postponeTimeout(report: () => boolean): boolean {
     if (this.#reportTimeout !== undefined) return false
-    // Then it is about the head of the next request.
+    // This request is complete, so the timeout is for the headers of the next one.
     if (this.#waitedMs !== undefined && this.#request.isComplete()) return false
     this.#reportTimeout = report
     if (this.#waitedMs !== undefined) this.#timeOutLater()
@@ -65,7 +68,7 @@ export class RequestWait {
     const socket = this.#socket
     setTimeout(() => {
       if (socket.destroyed || this.#request.isComplete() || this.#reportTimeout?.()) return
-      // What Node.js does without a listener for `clientError`.
+      // Node's default behavior without a `clientError` listener.
       if (socket.writable && !this.#request.hasResponse()) socket.write(timedOut)
       socket.destroy()
     }, this.#waitedMs).unref()

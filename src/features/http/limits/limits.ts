@@ -1,4 +1,4 @@
-/** The limits for HTTP clients: names, defaults and checks. Read when the handler is made. */
+/** The timeouts for HTTP clients, with their defaults and validation. */
 
 import { UsageError } from '../../../errors.js'
 import { MAX_DURATION } from '../../../options/durations.js'
@@ -6,49 +6,59 @@ import { leastRate, requestLimits } from '../../../options/request-limits.js'
 
 /** Times are in milliseconds. 0 or Infinity turns a limit off; undefined means the default. */
 export interface HttpOptions {
-  /** From the first byte of a request to the end of its head. Default 10,000. */
+  /** From the first byte of a request to the end of its headers. Default 10,000. */
   headersTimeout?: number | undefined
   /**
-   * From the first byte of a request to the end of its body. While the app does not read what has come, the time does not
-   * count. Default 60,000, and a second more for every 500 bytes that come.
+   * From the first byte of a request to the end of its body, not counting time in which the app
+   * leaves data unread. Default 60,000, plus one second for every 500 bytes received.
    */
   requestTimeout?: number | undefined
-  /** How long a client may take nothing of its response; sometimes twice as long. Default 60,000. */
+  /**
+   * How long a client may go without reading any of its response. It can take up to twice as long
+   * to fire. Default 60,000.
+   */
   sendTimeout?: number | undefined
   /**
-   * How long an idle connection is kept for the next request; off closes it at once. Default: that of the app's own server,
-   * otherwise 5,000, and 650,000 for a client near by.
+   * How long an idle connection stays open for the next request; off closes it at once. Default:
+   * the setting of the app's own server, otherwise 5,000, or 650,000 for a client on the local
+   * network.
    */
   keepAliveTimeout?: number | undefined
   /**
-   * How long idle connections live on when their kid leaves; off closes them at once. Default: keepAliveTimeout, and 1 s when
-   * the server stops.
+   * How long idle connections stay open while their kid drains; off closes them at once. Default:
+   * keepAliveTimeout, or 1 s when the server stops.
    */
   drainGrace?: number | undefined
 }
 
-/** The same limits, checked. One that is off is Infinity, or 0 for idle connections. */
+/** The validated limits. A disabled limit is Infinity, or 0 for those on idle connections. */
 export type HttpLimits = { readonly [Name in keyof HttpOptions]-?: number } & {
   /**
-   * The limits that were given here. They replace those of the app's own server. If drainGrace is one of them, the parent,
-   * which does not know it, cannot end it.
+   * Names of the limits that were set explicitly. They override the app's own server. The parent
+   * cannot cut short an explicit drainGrace, because it does not know the value.
    */
   readonly given: readonly string[]
-  /** How many bytes give a client another second for its request; Infinity if nothing does. */
+  /**
+   * Each time this many bytes arrive, the request gets one more second. Infinity turns that off.
+   */
   readonly leastRate: number
-  /** Whether nobody has chosen keepAliveTimeout. Then proxies near by are kept for longer: see `keptFor`. */
+  /**
+   * Whether keepAliveTimeout is the default. If so, local proxies get `proxyKeepAliveMs` instead.
+   */
   readonly isUsual: boolean
-  /** How much longer than keepAliveTimeout an idle connection lives; undefined for until the next look. */
+  /**
+   * Extra time after keepAliveTimeout before the connection is closed; undefined means one tick.
+   */
   readonly keepAliveBuffer: number | undefined
 }
 
 const names = [...Object.keys(requestLimits), 'drainGrace']
 
-/** How often the limits are checked, in milliseconds. A very short limit is checked more often. */
+/** Bounds of the interval at which timeouts are checked. Short timeouts are checked more often. */
 const slowestBeat = 1_000
 const fastestBeat = 10
 
-/** Fills in the defaults. Throws UsageError if an option is wrong: one sentence that names it. */
+/** Fills in the defaults. Throws a UsageError that names any invalid option. */
 export function httpLimits(options: HttpOptions = {}): HttpLimits {
   for (const name of Object.keys(options)) {
     if (!names.includes(name)) throw new UsageError(`http has no option ${name}`)
@@ -82,12 +92,13 @@ function time(
 }
 
 /**
- * How long, in milliseconds, an idle connection is kept whose client is near by, if nobody has chosen a time. A proxy must close it
- * first, or a POST that it sends just then is lost. nginx does so after 60 s, Caddy after 120 s, and Google's balancer after 600 s.
+ * Default keep-alive timeout for clients on the local network. A proxy must be the one to close, or
+ * a POST that it sends at that moment is lost. nginx closes after 60 s, Caddy after 120 s, and
+ * Google's load balancer after 600 s.
  */
 export const keptForProxies = 650_000
 
-/** How often to check the limits, in milliseconds. A limit acts late by that much at most. */
+/** How often to check the timeouts, and so how late one can fire. */
 export function beatOf(limits: HttpLimits): number {
   const { headersTimeout, requestTimeout, sendTimeout, keepAliveTimeout } = limits
   const idle = keepAliveTimeout || Number.POSITIVE_INFINITY

@@ -1,25 +1,29 @@
-/** The limits that an app has set on its own server. Used for apps that bring one. */
+/** Reads the timeouts that an app has set on its own HTTP server. */
 
 import { createServer, type Server } from 'node:http'
 import type { HttpLimits } from './limits.js'
 
-/** What Node.js sets if the app sets nothing, in milliseconds. */
+/** The defaults of Node.js, in milliseconds. */
 const unset = { headersTimeout: 60_000, requestTimeout: 300_000 }
-/** How much longer than keepAliveTimeout Node.js keeps a connection if the server does not say, in milliseconds. */
+/** The default of `server.keepAliveTimeoutBuffer`. */
 const usualBuffer = 1_000
 
 let usual: number | undefined
 
-/** What Node.js gives a server whose app does not choose. It depends on the version. Few kids need to know. */
+/**
+ * Node's default `keepAliveTimeout`, which depends on the version. Computed lazily, because few
+ * kids need it.
+ */
 function usualKeepAlive(): number {
   usual ??= createServer().keepAliveTimeout
   return usual
 }
 
 /**
- * Returns limits of which those that were not given are the server's. They are read anew each time, as Node.js does it:
- * programs often change them when their server listens. What Node.js has set itself, or 0, leaves headersTimeout and
- * requestTimeout as they are: Node.js checks neither while a server does not listen, and a kid must not wait for ever.
+ * Returns limits that fall back to the server's own settings unless they were set explicitly. The
+ * getters read the server each time, as Node.js does, because programs often change timeouts after
+ * `listen()`. A headersTimeout or requestTimeout of 0 or Node's default is ignored: Node.js
+ * enforces neither on a server that does not listen, and a kid must not wait forever.
  */
 export function ownLimits(limits: HttpLimits, server: Partial<Server>): HttpLimits {
   const setTo = (name: keyof typeof unset): number | undefined => {
@@ -40,7 +44,7 @@ export function ownLimits(limits: HttpLimits, server: Partial<Server>): HttpLimi
       return setTo('requestTimeout') === undefined ? limits.leastRate : Number.POSITIVE_INFINITY
     },
     get keepAliveTimeout() {
-      // For Node.js, 0 means no limit. A server of HTTP/2 has none.
+      // In Node.js, 0 means no limit. An HTTP/2 server has no such setting.
       return keepAliveGiven
         ? limits.keepAliveTimeout
         : server.keepAliveTimeout || Number.POSITIVE_INFINITY

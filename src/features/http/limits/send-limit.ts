@@ -1,6 +1,6 @@
-/** Limits how long an HTTP client may take nothing of its response. */
+/** Enforces `sendTimeout`: how long an HTTP client may go without reading its response. */
 
-/** A socket, or a stream of HTTP/2. Node.js documents `timeout` only for sockets. */
+/** A socket or an HTTP/2 stream. Node.js documents `timeout` only for sockets. */
 interface Sender {
   readonly writableLength: number
   readonly timeout?: number | undefined
@@ -10,25 +10,27 @@ interface Sender {
 }
 
 /*
- * Only the socket's own timeout notices that a large piece is being taken bit by bit. So use that timeout, but only while
- * there is something to send: otherwise a slow app would look like a slow client. If the app has set the timeout, leave it
- * alone.
+ * Only the socket's own timeout notices that a large write is draining slowly. It is armed only
+ * while output is buffered, so that a slow app is not mistaken for a slow client. A timeout that
+ * the app has set is left alone.
  */
 export class SendLimit {
   readonly #socket: Sender
   readonly #timeout: number
   readonly #onStuck: () => void
-  /** Something is being sent, and the socket's timeout is ours. */
+  /** True while we have armed the socket's timeout. */
   #sending = false
 
-  /** `onStuck` must destroy the socket. Node.js does the same, unless the app listens for timeouts. */
+  /**
+   * `onTimeout` must destroy the socket. Node.js does so too, unless the app listens for `timeout`.
+   */
   constructor(socket: Sender, timeout: number, onStuck: () => void) {
     this.#socket = socket
     this.#timeout = timeout
     this.#onStuck = onStuck
   }
 
-  /** Starts or stops the limit, depending on whether there is something to send. Called once a beat. */
+  /** Arms or disarms the timeout, depending on whether output is buffered. */
   look(): void {
     const socket = this.#socket
     if (this.#timeout === Number.POSITIVE_INFINITY) return
@@ -40,7 +42,7 @@ export class SendLimit {
     }
   }
 
-  /** The process was blocked, so the time begins again. */
+  /** Restarts the timeout after the event loop was blocked. */
   forgive(): void {
     if (this.#sending) this.#socket.setTimeout(this.#timeout)
   }

@@ -1,40 +1,40 @@
-/** Finds out which framework an app is made with, and how to serve it. Used once for each app, when the kid starts. */
+/** Detects the framework of an exported app and returns an HTTP server for it. */
 
 import { createServer, type RequestListener, Server } from 'node:http'
 import { KidError } from '../../../errors.js'
 import { speaksHttp2 } from './kinds.js'
 
-/** An app in the form that connections are given to. */
+/** An app, normalized to a server and lifecycle hooks. */
 export interface App {
   readonly server: Server
   /** Whether the app brought its own server. */
   readonly isTheirs: boolean
   /** Awaited before the first connection. */
   readonly ready?: () => unknown
-  /** Ends the app itself, if it has more to end than its server: plugins close what they opened. */
+  /** Shuts down the app itself, so that its plugins can release their resources. */
   readonly close?: () => unknown
 }
 
 const expected =
   'a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
-/** The optional package that serves apps which answer a Request with a Response. */
+/** The optional package that serves fetch-style apps (Request in, Response out). */
 const fetchPackage = '@hono/node-server'
 
 /**
- * Returns the app in `found`, whichever framework made it. Throws KidError if `found` is no app; `where` begins its
- * sentence. `load` finds a package from the app's place.
+ * Normalizes the export of any supported framework. Throws a KidError that starts with `where` if
+ * it is not an app. `load` resolves a package relative to the app.
  */
 export function appOf(found: unknown, where: string, load: (name: string) => unknown): App {
   if (isServer(found)) return { server: found, isTheirs: true }
-  // Apps of Express and Connect are functions too.
+  // Express and Connect apps are functions too.
   if (typeof found === 'function') return served(found as RequestListener)
   if (typeof found === 'object' && found !== null) {
     if ('server' in found && isServer(found.server) && has(found, 'ready')) {
       const app = { server: found.server, isTheirs: true, ready: () => found.ready() }
       return has(found, 'close') ? { ...app, close: () => found.close() } : app
     }
-    // Polka keeps its listener there.
+    // Polka keeps its request listener in `handler`.
     if (has(found, 'handler') && has(found, 'listen')) {
       return served((...args) => void found.handler(...args))
     }
@@ -44,9 +44,10 @@ export function appOf(found: unknown, where: string, load: (name: string) => unk
   throw new KidError(`${where} is not an app: it is ${nameOf(found)}, but must be ${expected}`)
 }
 
-/** Throws KidError for an app that has called `listen` itself. */
+/** Throws KidError if the app has called `listen()` itself. */
 export function refuseListening(app: App, where: string): void {
-  // The server of a listening Express app cannot be found. But it keeps the process alive, so Node.js counts it.
+  // A listening Express app does not expose its server, but the server shows up as an active
+  // resource.
   const listens = app.isTheirs
     ? app.server.listening
     : process.getActiveResourcesInfo().includes('TCPServerWrap')
@@ -56,7 +57,7 @@ export function refuseListening(app: App, where: string): void {
   )
 }
 
-/** Servers of `node:http2` have the events of HTTP, too, for which they make requests that look the same. */
+/** `node:http2` servers count too: their compatibility API emits the same request events. */
 function isServer(found: unknown): found is Server {
   const isObject = typeof found === 'object' && found !== null
   return found instanceof Server || (isObject && speaksHttp2(found))
@@ -93,7 +94,7 @@ function has<Name extends string>(
   return typeof (found as Record<string, unknown>)[name] === 'function'
 }
 
-/** Describes what was found, for the person who exported it. */
+/** Describes an invalid export for the error message. */
 function nameOf(found: unknown): string {
   if (found === null || found === undefined) return String(found)
   if (typeof found !== 'object') return `a ${typeof found}`

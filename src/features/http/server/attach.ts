@@ -1,4 +1,6 @@
-/** Gives connections to the server of an app, which does not listen itself. Set up once for each server. */
+/**
+ * Connects an app's server, which does not listen itself, to the connections that the kid accepts.
+ */
 
 import type { Server } from 'node:http'
 import { HttpConnections } from '../connections.js'
@@ -7,14 +9,18 @@ import { ownLimits } from '../limits/own-limits.js'
 import { keepGrace } from './closing.js'
 import { heedEvents, type Released } from './server-events.js'
 
-/** Returns what gives the server its connections. Limits that the user has not given are those of an app's own server. */
+/**
+ * Returns the object that feeds connections to the server. Limits that are not set explicitly come
+ * from the app's own server, if it has one.
+ */
 export function attach(
   server: Server,
   limits: HttpLimits,
   isTheirs: boolean,
   released?: Released,
 ): HttpConnections {
-  // For Node.js, 0 means no limit. That does no harm: then every response ends its connection.
+  // Node.js reads 0 as no limit. That is harmless here, because every response then closes its
+  // connection.
   if (!isTheirs || limits.given.includes('keepAliveTimeout')) {
     server.keepAliveTimeout = limits.keepAliveTimeout
   }

@@ -1,12 +1,15 @@
-/** What an app does when it closes its server in a kid. The server does not listen itself, but apps expect `close()` to work. */
+/**
+ * Emulates `server.close()` in a kid, where the server does not listen but apps expect the method
+ * to work.
+ */
 
 import type { Server } from 'node:http'
 import type { HttpConnections } from '../connections.js'
 
 /**
- * Node.js refuses to close a server that does not listen. In a kid, `close()` does what it does elsewhere. It takes no new
- * connections, so the kid leaves. The event `close` and the callbacks come when the last connection has gone. Libraries
- * that end servers (http-terminator, stoppable, Fastify) wait for that.
+ * Replaces `close()`, which Node.js rejects on a server that does not listen. Closing means taking
+ * no new connections, so the kid drains. The `close` event and callbacks fire after the last
+ * connection, which http-terminator, stoppable and Fastify wait for.
  */
 export function standInForClose(server: Server, connections: HttpConnections): void {
   let asked = false
@@ -19,7 +22,7 @@ export function standInForClose(server: Server, connections: HttpConnections): v
   connections.onNone = emitOnce
   server.close = (callback?: (error?: Error) => void) => {
     if (callback !== undefined) {
-      // The event has already been emitted. A new listener would wait for ever.
+      // `close` has already been emitted, so a new listener would never fire.
       if (closed) process.nextTick(callback)
       else server.once('close', () => callback())
     }
@@ -34,8 +37,8 @@ export function standInForClose(server: Server, connections: HttpConnections): v
 }
 
 /**
- * With a server, Node.js closes its idle connections. Programs close theirs when they hear SIGTERM, and a request may be on its
- * way just then. So while the kid leaves, idle connections keep their grace.
+ * Makes `closeIdleConnections()` a no-op while the kid drains. `server.close()` calls it, typically
+ * on SIGTERM, and would drop requests that are in flight on idle connections.
  */
 export function keepGrace(server: Server, connections: HttpConnections): void {
   const { closeIdleConnections } = server

@@ -1,4 +1,7 @@
-/** Serves HTTP: gives each connection to the server of an app. Used by kids and by handler modules. */
+/**
+ * Builds the connection handler that serves an HTTP app. Used by kids and by `http()` in handler
+ * modules.
+ */
 
 import type { Server } from 'node:http'
 import { createRequire } from 'node:module'
@@ -16,25 +19,26 @@ import { standInForClose } from './closing.js'
 /** The version of `HttpService`. */
 const version = 1
 
-/** Serves HTTP in a kid. */
+/** An app that is prepared for serving. Shared between copies of preforkd. */
 export interface HttpService {
-  /** Missing in the first release, whose services are otherwise the same. */
+  /** Missing in the first release, which otherwise has the same shape. */
   readonly version?: number
   readonly handler: Handler
-  /** The server of the app, which does not listen. */
+  /** The app's server, which does not listen. */
   readonly server: Server
   /** Await this before the first connection. May be called more than once. */
   readonly ready: () => Promise<void>
-  /** Ends the app, after its last connection. */
+  /** Shuts down the app after its last connection. */
   readonly end: () => Promise<void>
 }
 
 /**
- * Returns a handler that serves an app: a `(req, res)` function, an `http.Server` that does not listen, or an app of
- * Express, Fastify, Koa or Hono. With `protocol: 'http'` you do not need this, because the module exports the app itself.
- * It is for a module of plain connections that first checks which protocol a client speaks.
+ * Returns a connection handler that serves an app: a `(req, res)` function, an `http.Server` that
+ * does not listen, or an Express, Fastify, Koa or Hono app. Use it in a plain TCP module that first
+ * detects the client's protocol. With `protocol: 'http'`, export the app directly instead.
  *
- * Throws KidError if `app` is none of these or already listens. Throws UsageError if an option is wrong.
+ * Throws KidError if `app` is none of these or already listens, and UsageError for an invalid
+ * option.
  */
 export function http(app: unknown, options?: HttpOptions): Handler {
   const load = createRequire(join(process.cwd(), 'preforkd-looks-from-here.js'))
@@ -45,14 +49,14 @@ export function http(app: unknown, options?: HttpOptions): Handler {
   return Object.assign(service.handler, { [serviceOfHandler]: service })
 }
 
-/** Prepares the app that a module exports for `protocol: 'http'`. Throws KidError: one sentence that names the module. */
+/** Prepares a module's app for `protocol: 'http'`. Throws a KidError that names the module. */
 export async function prepareHttp(
   module: { readonly default: unknown; readonly upgrade?: unknown },
   path: string,
   limits: HttpLimits,
 ): Promise<HttpService> {
   const { default: exported, upgrade } = module
-  // A CommonJS module cannot await its app itself, so it may export a promise.
+  // CommonJS has no top-level await, so the export may be a promise.
   const found = await exported
   if (upgrade !== undefined && typeof upgrade !== 'function') {
     throw new KidError(
@@ -67,7 +71,7 @@ export async function prepareHttp(
   }
   const where = `the default export of handler ${path}`
   const app = appOf(found, where, createRequire(path))
-  // If the app has called `listen`, its server needs a moment until it listens.
+  // If the app called `listen()`, give its server time to start listening.
   await new Promise(setImmediate)
   refuseListening(app, where)
   if (upgrade === undefined) return serveApp(app, where, limits)
@@ -77,10 +81,10 @@ export async function prepareHttp(
   return serveApp(app, where, limits, upgrade as Upgrade)
 }
 
-/** The service of a handler that another release may have made. Throws KidError if this one cannot use it. */
+/** Throws KidError if the service comes from an incompatible release of preforkd/http. */
 function checked(service: HttpService, path: string): HttpService {
   const isLater = (service.version ?? 1) > version
-  // Before the first release it had no server.
+  // Pre-release versions had no `server`.
   if (!isLater && service.server !== undefined) return service
   throw new KidError(
     `handler ${path} imports preforkd/http from ${isLater ? 'a later' : 'an earlier'} release, which this server cannot use: install the same version as the server`,

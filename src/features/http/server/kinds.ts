@@ -1,51 +1,54 @@
-/** Tells the servers of Node.js apart: which speak HTTP, which speak HTTP/2, and which encrypt. */
+/** Detects whether a Node.js server handles HTTP, HTTP/2 or TLS. */
 
 import type { Server } from 'node:http'
 import type { HttpKind } from '../../../kid/kernel/contract.js'
 import type { KidListener } from '../../../kid/kernel/handler/handler.js'
 
 /*
- * Servers are told apart by methods that Node.js documents. So the modules of TLS and HTTP/2 need not be loaded, and the
- * classes of HTTP/2 have no public name.
+ * Servers are recognized by their documented methods. That avoids loading the TLS and HTTP/2
+ * modules, and the HTTP/2 classes are not exported anyway.
  */
 
-/** Whether a server speaks HTTP: one of `node:http`, `node:https` or `node:http2`. */
+/** True for servers of `node:http`, `node:https` and `node:http2`. */
 export function speaksHttp(server: object): server is Server {
   return 'closeIdleConnections' in server || speaksHttp2(server)
 }
 
-/** Whether a server is one of `node:http2`. */
+/** True for servers of `node:http2`. */
 export function speaksHttp2(server: object): boolean {
   return 'updateSettings' in server
 }
 
-/** Whether a server encrypts: one of `node:https`, or a secure one of `node:http2`. */
+/** True for servers of `node:https` and secure servers of `node:http2`. */
 export function encrypts(server: object): boolean {
   return 'setTicketKeys' in server
 }
 
-/** What the clients of a listener speak whose connections go to this server. */
+/** Whether a listener that feeds this server carries plain HTTP, HTTP over TLS, or neither. */
 export function httpKindOf(
   server: object | undefined,
   { number }: KidListener,
   settings: object,
 ): HttpKind {
   if (server === undefined || !speaksHttp(server)) return undefined
-  // The setting belongs to the feature `tls`, which may be left out.
+  // The setting belongs to the optional `tls` feature.
   const { tlsListeners } = settings as { readonly tlsListeners?: readonly number[] }
   return encrypts(server) || tlsListeners?.includes(number) ? 'tls' : 'plain'
 }
 
 /**
- * What to agree on with clients by ALPN. A secure server of `node:http2` can speak both: without its option `allowHTTP1` it
- * refuses those of HTTP/1 itself.
+ * The ALPN protocols to offer. A secure `node:http2` server offers both, and rejects HTTP/1 clients
+ * itself unless `allowHTTP1` is set.
  */
 export function protocolsOf(server: object): string[] {
   if (!speaksHttp2(server)) return ['http/1.1']
   return encrypts(server) ? ['h2', 'http/1.1'] : ['h2']
 }
 
-/** The event that gives a server a connection. A server that encrypts must not do that again. */
+/**
+ * The event that passes a socket to a server. A TLS server must not wrap a socket that is already
+ * encrypted.
+ */
 export function arrivalOf(server: object, socket: object): 'secureConnection' | 'connection' {
   return encrypts(server) && 'encrypted' in socket ? 'secureConnection' : 'connection'
 }

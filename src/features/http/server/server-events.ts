@@ -1,4 +1,7 @@
-/** What the events of an app's server mean to a kid. Some wait for a slot before the app gets them. Set up once for each server. */
+/**
+ * Intercepts the events of an app's server, so that requests and upgrades wait for a slot before
+ * the app gets them.
+ */
 
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -14,24 +17,24 @@ import { noteResponse } from '../stream.js'
 import { type Asked, declineOffersOfHttp, takeUpgrade } from '../upgrades.js'
 import { encrypts, speaksHttp2 } from './kinds.js'
 
-/** Gives an event to the app. Returns what `emit` returns: whether somebody has taken the event. */
+/** Emits the intercepted event to the app. Returns whether it had a listener, like `emit`. */
 type Give = () => boolean
 
 /**
- * What to do when an event comes, by its name. If the app is to get it, call `give`, now or later. Node.js ends a connection itself
- * if nobody takes its `timeout`.
+ * Interceptors by event name. Each calls `dispatch`, now or later, if the app should get the event.
+ * The result replaces that of `emit`: Node.js destroys the socket if `timeout` returns false.
  */
 type Meanings = Readonly<Record<string, Meaning<never[]>>>
 
 type Meaning<Args extends unknown[]> = (give: Give, ...args: Args) => boolean
 
-/** Hears of a connection that speaks another protocol than HTTP from now on. */
+/** Called when a connection has switched from HTTP to another protocol. */
 export type Released = (socket: Socket, kid: Kid) => void
 
 /**
- * If a slot is free, the app gets a request in the same call in which the server emits it. So an app that answers at once has
- * answered before the parser reads the next request. If a connection did not come through preforkd, its events go to the app
- * unchanged. `released` is called after the app has got a connection that speaks another protocol from now on.
+ * If a slot is free, a request is dispatched synchronously, so an app that responds at once does so
+ * before the parser reads the next request. Events of connections that preforkd did not accept pass
+ * through unchanged. `onUpgraded` runs after the app has received an upgraded connection.
  */
 export function heedEvents(
   server: Server,
@@ -41,7 +44,7 @@ export function heedEvents(
   const take: Meaning<[IncomingMessage, ServerResponse]> = (give, request, response) => {
     const connection = connectionOf(request.socket)
     if (connection !== undefined) connection.take(request, response, give)
-    // A request of HTTP/2 has its slot already.
+    // An HTTP/2 request already has its slot.
     else if (isOfKid(request)) {
       noteResponse(response, connections.notes)
       answer(response, give)
@@ -59,7 +62,7 @@ export function heedEvents(
     connect: (give, ...asked: Asked) => takeUpgrade(server, 'connect', asked, give, released),
     timeout,
     clientError,
-    // A program may emit events of these names for something else, if its server does not have them.
+    // Only for servers that have these events: a program may use the same names for its own.
     ...(encrypts(server) && {
       secureConnection: (give: Give, socket: TLSSocket) => {
         connections.encrypt(socket)
@@ -71,25 +74,31 @@ export function heedEvents(
 }
 
 /**
- * Node.js would end the connection. But the next request may have arrived during a long turn and not been read yet, and a proxy has
- * more time.
+ * Node.js would close the connection. But the next request may have arrived unread while the event
+ * loop was blocked, and local proxies get a longer timeout.
  */
 function timeout(give: Give, socket: Socket): boolean {
   const connection = connectionOf(socket)
-  // The app is not to blame for the wait. The time begins again when the request starts.
+  // Waiting for a slot is not the app's fault. The timeout restarts when the request does.
   if (connection?.state === 'waits') return true
   if (connection?.idleSince === undefined) return give()
   if (!connection.isKept) connection.endIfIdle()
   return true
 }
 
-/** A program's `requestTimeout` is checked by Node.js, which does not know that a request has waited. */
+/**
+ * Node.js enforces a program's `requestTimeout`, but does not know that the request waited for a
+ * slot.
+ */
 function clientError(give: Give, error: NodeJS.ErrnoException, socket: Socket): boolean {
   const isTimeout = error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
   return (isTimeout && connectionOf(socket)?.wait?.postponeTimeout(give) === true) || give()
 }
 
-/** A client turns out to speak HTTP/2, and each stream is a request. Node.js then emits `request` for it. */
+/**
+ * Interceptors for HTTP/2, where each stream is a request. Node.js emits `request` when the stream
+ * is dispatched.
+ */
 function http2(connections: HttpConnections): Meanings {
   const sessions = new WeakMap<object, Http2Connection>()
   return {
@@ -107,7 +116,7 @@ function http2(connections: HttpConnections): Meanings {
   }
 }
 
-/** From now on, these events of a server mean something. The server's listeners may change at any time. */
+/** Wraps `server.emit`, which keeps working however the server's listeners change. */
 function tap(server: Server, meanings: Meanings): void {
   const byName = new Map(Object.entries(meanings) as [string, Meaning<unknown[]>][])
   // Tracers wrap `emit` of the prototype, some only after `listen()`. So look it up for each event.
