@@ -1,8 +1,11 @@
-/** Log lines as people read them on a terminal: the time, who says it, and the words. Elsewhere each line is JSON. */
+/**
+ * Pretty-prints log lines for a terminal: time, source and message. Everywhere else, log lines are
+ * JSON.
+ */
 
 /**
- * The colours of pino's levels: warnings are yellow and errors red, what is only for debugging is dim. Without colours, words
- * say how bad it is.
+ * The style of each pino level: errors red, warnings yellow, debug lines dim. Without colour, a
+ * prefix shows the severity.
  */
 const levels: readonly (readonly [level: number, colour: number, word: string])[] = [
   [50, 31, 'error: '],
@@ -11,15 +14,15 @@ const levels: readonly (readonly [level: number, colour: number, word: string])[
   [0, 2, ''],
 ]
 
-/** An address at which a browser on this machine finds the server. */
+/** Matches the listen addresses in the `ready:` line. */
 const ADDRESS = /(?<= on |, )(\[[\da-f:]+\]|[\d.]+):(\d+)/g
 const everywhere = new Set(['0.0.0.0', '[::]'])
 
-/** One line, with its newline. `line` is what pino would write as JSON. */
+/** Formats one line, including its newline. `line` is pino's JSON record. */
 export function forPeople(line: Record<string, unknown>, hasColours: boolean): string {
   const { time, level = 30, msg, kid, stream, err } = line
   const at = new Date(Number(time)).toTimeString().slice(0, 8)
-  // What a kid says comes after its number, so nobody takes it for the parent's.
+  // Prefix a kid's output with its number, so that it cannot be mistaken for the parent's.
   const text = stream === undefined ? String(msg) : `kid ${kid} | ${msg}`
   const stack = (err as { stack?: string } | undefined)?.stack
   const said = stack === undefined ? text : `${text}\n${stack}`
@@ -28,7 +31,7 @@ export function forPeople(line: Record<string, unknown>, hasColours: boolean): s
   return `\x1b[2m${at}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') ? linked(said) : said}\x1b[0m\n`
 }
 
-/** Terminals make links of this, which open a browser. */
+/** Wraps addresses in OSC 8 hyperlinks, which terminals make clickable. */
 function linked(text: string): string {
   return text.replace(ADDRESS, (address, host: string, port: string) => {
     const url = `http://${everywhere.has(host) ? 'localhost' : host}:${port}`

@@ -1,4 +1,7 @@
-/** The log in a file, or for people on a terminal. Its levels may be words, for those who collect it. */
+/**
+ * Writes the log to a file, or pretty-prints it on a terminal. Can add named severities for log
+ * collectors.
+ */
 
 import { isatty } from 'node:tty'
 import type { DestinationStream, Logger, LoggerOptions } from 'pino'
@@ -15,7 +18,7 @@ import {
 import { forPeople } from './for-people.js'
 import { type LogFile, openLogFile } from './log-file.js'
 
-/** Standard error. The log goes there if it has no file. */
+/** The log goes to stderr unless `logFile` is set. */
 const stderr = 2
 
 /** @throws UsageError if the file cannot be opened safely */
@@ -27,7 +30,7 @@ export function openLog(options: LogWishes): Log {
   return { ...openOnStderr(options, { through: (to) => onTerminal(to, hasColors) }), hasColors }
 }
 
-/** The names of Google Cloud, which others know as well. */
+/** Google Cloud's severity names, which other collectors understand too. */
 const severities: Readonly<Record<number, string>> = {
   10: 'DEBUG',
   20: 'DEBUG',
@@ -38,8 +41,8 @@ const severities: Readonly<Record<number, string>> = {
 }
 
 /**
- * Google Cloud reads only `severity`. Loki takes `severity` or `level`, whichever it comes upon, so the number must go. A
- * `severity` that an app has logged itself stays.
+ * Google Cloud reads only `severity`. Loki uses `severity` or `level`, whichever it finds first, so
+ * `level` must not stay a number. A `severity` that the app has logged itself is kept.
  */
 const inWords: LoggerOptions = {
   formatters: { level: (label) => ({ level: label }) },
@@ -58,7 +61,7 @@ function openInFile(path: string, options: LogWishes, lines: LoggerOptions): Log
   }
 }
 
-/** Opens a file again after a rotation. Logs that, or why it failed. */
+/** Reopens a file after log rotation, and logs the result. */
 export function reopen(file: LogFile, what: 'log file' | 'access log', logger: Logger): void {
   if (file.path === '-') return
   try {
@@ -69,7 +72,7 @@ export function reopen(file: LogFile, what: 'log file' | 'access log', logger: L
   }
 }
 
-/** Makes the lines for people. */
+/** Wraps a destination so that it gets pretty-printed lines. */
 function onTerminal(to: DestinationStream, hasColors: boolean): DestinationStream {
   return { write: (line) => to.write(forPeople(JSON.parse(line), hasColors)) }
 }

@@ -1,4 +1,7 @@
-/** The log file, and that of requests. Writes never block, and the file can be reopened for rotation. */
+/**
+ * A file for the log or the access log. Writes never block, and the file can be reopened for log
+ * rotation.
+ */
 
 import { constants } from 'node:fs'
 import { LineWriter, type OnLoss } from '../../parent/news/line-writer.js'
@@ -8,7 +11,7 @@ const flags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT
 
 const stdout = 1
 
-/** The option that names the file. */
+/** The option that sets the file's path, for error messages. */
 type Named = 'logFile' | 'accessLog'
 
 export class LogFile extends LineWriter {
@@ -23,7 +26,7 @@ export class LogFile extends LineWriter {
   }
 
   /**
-   * Opens the path again, after the file was moved away. Lines that wait go to the new file.
+   * Reopens the path after the file was rotated. Buffered lines go to the new file.
    * @throws UsageError with the reason; the old file then stays in use
    */
   reopen(): void {
@@ -32,8 +35,8 @@ export class LogFile extends LineWriter {
 }
 
 /**
- * Opens a log file, creating it if need be; `-` is standard output.
- * @throws UsageError, one sentence that names the file and the reason
+ * Opens a log file, creating it if necessary. `-` means stdout.
+ * @throws UsageError with one sentence that names the file and the reason
  */
 export function openLogFile(path: string, onLoss?: OnLoss, option?: Named): LogFile {
   const fd = path === '-' ? stdout : openSafely(path, flags, `${option ?? 'logFile'} ${path}`)

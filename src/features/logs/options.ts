@@ -1,10 +1,10 @@
-/** Options for the file of the log, and for what its lines look like. */
+/** Options for the log's file and line format. */
 
 import { choice, type Kind, path } from '../../options/kinds.js'
 import { addOptions, type Of } from '../../options/registry.js'
 import type { Rows } from '../../options/row.js'
 
-/** Names of standard output. A file of that name could often not be opened by it. */
+/** Paths that mean stdout. They are not opened as files, because that often fails. */
 export const standardOutput: readonly unknown[] = [
   '-',
   '/dev/stdout',
@@ -12,7 +12,7 @@ export const standardOutput: readonly unknown[] = [
   '/proc/self/fd/1',
 ]
 
-/** A file, `-` for standard output, or undefined for standard error. */
+/** A file, `-` for stdout, or undefined for stderr. */
 const logPlace: Kind<string, string | undefined> = {
   placeholder: 'FILE|-',
   isPath: true,
