@@ -1,21 +1,22 @@
-/** Makes the header of a CGI response from plain data. It checks every value, so that none can add a header line. */
+/** Formats the header of a CGI response. Validates every value to prevent header injection. */
 
 import { STATUS_CODES } from 'node:http'
 
-/** Header lines by name; a list makes one line for each value, as for `Set-Cookie`. */
+/** Header values by name. An array produces one line per value, as needed for `Set-Cookie`. */
 export type CgiHeaders = Readonly<
   Record<string, string | number | readonly (string | number)[] | undefined>
 >
 
 const token = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/
 /**
- * Matches what a header value must not contain: control characters except tab, and characters that do not fit in one byte.
+ * Characters that are invalid in a header value: control characters other than tab, and anything
+ * beyond latin1.
  */
 const forbidden = /[^\t\x20-\x7e\x80-\xff]/
 
 /**
- * Returns `Status`, the headers and the empty line; send it as latin1. If the status, a name or a value is impossible in a
- * response, throws TypeError: one sentence that names the header.
+ * Returns the `Status` line, the headers and the empty line, to be sent as latin1. Throws a
+ * TypeError that names any invalid status, header name or value.
  */
 export function formatCgiHeader(status: number | string, headers: CgiHeaders): string {
   let text = `Status: ${statusLine(status)}\r\n`

@@ -1,21 +1,27 @@
-/** The error of an SCGI request that failed because of its client. The handler sees it; the log has it at debug only. */
+/**
+ * The error for an SCGI request that failed because of its client. The handler sees it, and it is
+ * logged only at debug level.
+ */
 
 import { knowInEveryCopy } from '../../every-copy.js'
 
-/** The `code` of each failure, and the status that answers it if no response has begun. */
+/** Each error code, with the status to send if the response has not started. */
 const statuses = {
   ERR_SCGI_MALFORMED: 400,
   ERR_SCGI_SHORT_BODY: 400,
   ERR_SCGI_HEADERS_TIMEOUT: 408,
   ERR_SCGI_REQUEST_TIMEOUT: 408,
-  /** The client has gone, so there is no answer. */
+  /** No response can reach the client in these cases. */
   ERR_SCGI_SEND_TIMEOUT: undefined,
   ERR_SCGI_CLIENT_GONE: undefined,
 } as const
 
-/** A client failed its own request. `body` or `out` of a handler fails with this error. */
+/**
+ * A failure caused by the client. The handler's `body` or `out` stream is destroyed with this
+ * error.
+ */
 export class ScgiClientError extends Error {
-  /** What the client did. */
+  /** The kind of failure. */
   readonly code: keyof typeof statuses
 
   constructor(code: keyof typeof statuses, message: string, options?: ErrorOptions) {
@@ -24,12 +30,15 @@ export class ScgiClientError extends Error {
     this.code = code
   }
 
-  /** Whether a limit has ended the request. */
+  /** Whether a timeout ended the request. */
   get isTimeout(): boolean {
     return this.code.endsWith('_TIMEOUT')
   }
 
-  /** The status that the client gets if no response has begun. Undefined if the client can no longer be answered. */
+  /**
+   * The status to send if the response has not started. Undefined if no response can reach the
+   * client.
+   */
   get status(): 400 | 408 | undefined {
     return statuses[this.code]
   }

@@ -1,4 +1,6 @@
-/** Serves SCGI: each connection carries one request. Used by kids and by handler modules. */
+/**
+ * Serves SCGI, with one request per connection. Used by kids and by `scgi()` in handler modules.
+ */
 
 import type { Readable, Writable } from 'node:stream'
 import { slotOf } from '../../kid/kernel/contract.js'
@@ -13,18 +15,19 @@ import { RequestBody } from './request-body.js'
 import { Response } from './response.js'
 
 /**
- * Answers one request. `body` is a stream of exactly CONTENT_LENGTH bytes. Write the response to `out` as a CGI program
- * prints it: header lines, an empty line, content. The response ends when you end `out`, or when what you returned has
- * settled. If you throw before anything was written, the answer is `Status: 500`; later, the connection is reset.
+ * Handles one request. `body` is a stream of exactly CONTENT_LENGTH bytes. Write the response to
+ * `out` as a CGI program would: header lines, an empty line, then the content. The response ends
+ * when you end `out` or your result settles. If you throw before writing anything, the response is
+ * `Status: 500`; after that, the connection is reset.
  */
 export type Produce = (env: ScgiEnv, body: Readable, out: Writable, kid: Kid) => unknown
 
-/** Returns a handler for connections that speak SCGI. Throws UsageError if an option is wrong. */
+/** Returns a connection handler that serves SCGI. Throws UsageError for an invalid option. */
 export function scgi(produce: Produce, options?: ScgiOptions): Handler {
   return serveScgi(produce, scgiLimits(options))
 }
 
-/** As `scgi`, with limits that are already complete. */
+/** Like `scgi`, but takes limits that are already validated. */
 export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
   return async (socket, kid) => {
     const begun = performance.now()
@@ -46,20 +49,20 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
       } catch (error) {
         fail(error, body, out, kid)
       }
-      // Do not wait for a part of the body that the handler has not read.
+      // Do not wait for the part of the body that the handler left unread.
       body.destroy()
     }
   }
 }
 
-/** The handler has failed. */
+/** Logs a handler failure, and sends an error response if that is still possible. */
 function fail(error: unknown, body: RequestBody, out: Response, kid: Kid): void {
   const failure = [body.errored, out.errored].find((found) => found instanceof ScgiClientError)
-  // Clients can cause these errors, so they must not fill the log.
+  // Clients can cause these errors, so log them at debug level only.
   if (failure === undefined) kid.log.error({ err: error }, 'the SCGI handler failed')
   else
     kid.log.debug({ reason: failure.message, err: error }, 'an SCGI request failed at its client')
-  // The handler has ended the response, so it is whole and is still sent.
+  // If the handler ended the response, it is complete and is still sent.
   if (out.writableEnded || out.destroyed) return
   if (failure?.isTimeout) slotOf(kid)?.cut()
   if (out.begun) out.destroy()

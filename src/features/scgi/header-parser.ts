@@ -1,10 +1,11 @@
-/** Parses the header of an SCGI request, in pieces of any size. Pure: no socket and no clock. */
+/** Incremental parser for the header of an SCGI request. Pure: it uses no socket and no clock. */
 
 import type { ScgiLimits } from './limits.js'
 
 /**
- * The parameters of a request by name. Each character is one byte (latin1), as in the headers of node:http, so nothing is
- * lost: `Buffer.from(text, 'latin1').toString()` reads UTF-8. The object has no prototype, so every name is safe.
+ * The request parameters by name. As with node:http headers, values are decoded as latin1, so no
+ * bytes are lost: `Buffer.from(text, 'latin1').toString()` decodes UTF-8. The object has no
+ * prototype, so any name is safe.
  */
 export interface ScgiEnv {
   /** A parameter, such as `REQUEST_METHOD`. */
@@ -13,14 +14,14 @@ export interface ScgiEnv {
 
 type HeaderLimits = Pick<ScgiLimits, 'maxHeaderBytes' | 'maxHeaders'>
 
-/** What the bytes so far have shown. */
+/** The result of parsing the bytes so far. */
 export type HeaderResult =
   | { readonly type: 'incomplete' }
   | {
       readonly type: 'complete'
       readonly env: ScgiEnv
       readonly contentLength: number
-      /** The bytes after the header in the last piece: the beginning of the body. */
+      /** The rest of the last chunk, which is the start of the body. */
       readonly rest: Buffer
     }
   | { readonly type: 'malformed'; readonly reason: string }
@@ -33,15 +34,15 @@ const COMMA = 0x2c
 const incomplete: HeaderResult = { type: 'incomplete' }
 
 /**
- * Parses a netstring: `LENGTH:`, that many bytes, and a comma. The bytes are names and values that each end in a NUL. A
- * header that breaks the specification is refused at the first byte that shows it. Stores at most `maxHeaderBytes` and
- * never throws.
+ * Parses a netstring (`LENGTH:`, that many bytes, a comma) of NUL-terminated names and values.
+ * Rejects an invalid header as early as possible. Buffers at most `maxHeaderBytes`, and never
+ * throws.
  */
 export class HeaderParser {
   readonly #limits: HeaderLimits
   #digits = 0
   #length = 0
-  /** The bytes between colon and comma; undefined until their number is known. */
+  /** The netstring's payload; undefined until its length is known. */
   #header: Buffer | undefined
   #filled = 0
 
@@ -49,7 +50,7 @@ export class HeaderParser {
     this.#limits = limits
   }
 
-  /** Takes the next piece. Do not call it again after `complete` or `malformed`. */
+  /** Parses the next chunk. Do not call it again after `complete` or `malformed`. */
   feed(piece: Buffer): HeaderResult {
     let at = 0
     while (this.#header === undefined) {
@@ -69,7 +70,7 @@ export class HeaderParser {
     return { type: 'complete', ...fields, rest: piece.subarray(at + 1) }
   }
 
-  /** Takes one byte of the length, or the colon after it. Returns what is wrong with it. */
+  /** Consumes one digit of the length, or the colon. Returns an error message or undefined. */
   #takeLength(byte: number): string | undefined {
     if (byte === COLON && this.#digits > 0) {
       this.#header = Buffer.allocUnsafe(this.#length)
@@ -79,7 +80,7 @@ export class HeaderParser {
     if (this.#digits === 1 && this.#length === 0) return 'the length has a leading zero'
     this.#digits++
     this.#length = this.#length * 10 + (byte - ZERO)
-    // Checked before the colon, so that a client cannot send digits without end.
+    // Checked at each digit, so that a client cannot send digits forever.
     if (this.#length > this.#limits.maxHeaderBytes) {
       return `the header is longer than ${this.#limits.maxHeaderBytes} bytes`
     }
@@ -88,14 +89,14 @@ export class HeaderParser {
 }
 
 /*
- * The specification forbids a name twice. But if a client repeats a header line, nginx before 1.23 sends it twice. Join the
- * values into one, as RFC 3875 says for CGI.
+ * The specification forbids duplicate names, but nginx before 1.23 sends them for repeated request
+ * headers. Their values are joined, as RFC 3875 prescribes for CGI.
  */
 function separatorOf(name: string): string {
   return name === 'HTTP_COOKIE' ? '; ' : ', '
 }
 
-/** Returns names and values, or a sentence on what is wrong. The sentence repeats nothing that the client has sent. */
+/** Returns the parameters, or an error message. The message never quotes client data. */
 function parseFields(
   header: Buffer,
   maxHeaders: number,

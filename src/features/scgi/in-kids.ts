@@ -1,4 +1,4 @@
-/** SCGI, for a handler module that exports a function for requests. */
+/** Serves SCGI for a handler module that exports a request handler. */
 
 import type { KidFeature } from '../../kid/life/feature.js'
 import type { OwnKid } from '../../kid/life/own-kid.js'

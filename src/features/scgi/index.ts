@@ -1,4 +1,4 @@
-/** The entry `preforkd/scgi`: what a handler module for SCGI imports; re-exports, nothing else. */
+/** The public API of `preforkd/scgi`. Only re-exports. */
 
 export type { Handler, Kid } from '../../kid/kernel/handler/handler.js'
 export type { CgiHeaders } from './cgi-response.js'

@@ -1,4 +1,4 @@
-/** The limits for SCGI clients: names, defaults and checks of the options. Read when the handler is made. */
+/** The limits for SCGI clients, with their defaults and validation. */
 
 import { UsageError } from '../../errors.js'
 import { MAX_DURATION } from '../../options/durations.js'
@@ -7,24 +7,30 @@ import type { KidSettings } from '../../protocol/kid-settings.js'
 
 /** Times are in milliseconds. 0 or Infinity turns a limit off; undefined means the default. */
 export interface ScgiOptions {
-  /** Bytes of all names and values together, with their NULs. Default 65,536, at least 1, at most 16 MiB. */
+  /** Total size of all names and values, including their NULs. Default 65,536; from 1 to 16 MiB. */
   maxHeaderBytes?: number | undefined
-  /** The largest number of names. Default 256, at least 2: CONTENT_LENGTH and SCGI are always there. */
+  /**
+   * The maximum number of parameters. Default 256; at least 2, because CONTENT_LENGTH and SCGI are
+   * required.
+   */
   maxHeaders?: number | undefined
-  /** From the start of the connection until the whole header is there. Default 10,000. */
+  /** From the start of the connection to the end of the header. Default 10,000. */
   headersTimeout?: number | undefined
   /**
-   * How long the kid may wait for the client, in all, until the whole request is there. While the handler does not read the
-   * body, the time does not count. Default 60,000, and a second more for every 500 bytes that come.
+   * Total time that the kid waits for the client to send the request, not counting time in which
+   * the handler leaves the body unread. Default 60,000, plus one second for every 500 bytes
+   * received.
    */
   requestTimeout?: number | undefined
-  /** How long a client may take nothing of its response. Default 60,000. */
+  /** How long a client may go without reading any of its response. Default 60,000. */
   sendTimeout?: number | undefined
 }
 
-/** The same options, complete and checked. A limit that is off is Infinity. */
+/** The validated options. A disabled limit is Infinity. */
 export type ScgiLimits = { readonly [Name in keyof ScgiOptions]-?: number } & {
-  /** How many bytes give a client another second for its request; Infinity if nothing does. */
+  /**
+   * Each time this many bytes arrive, the request gets one more second. Infinity turns that off.
+   */
   readonly leastRate: number
 }
 
@@ -36,7 +42,7 @@ export const defaultScgiLimits: Omit<ScgiLimits, 'leastRate'> = {
   sendTimeout: requestLimits.sendTimeout,
 }
 
-/** Fills in the defaults. Throws UsageError if an option is wrong: one sentence that names it. */
+/** Fills in the defaults. Throws a UsageError that names any invalid option. */
 export function scgiLimits(options: ScgiOptions = {}): ScgiLimits {
   for (const name of Object.keys(options)) {
     if (!(name in defaultScgiLimits)) throw new UsageError(`scgi has no option ${name}`)
@@ -51,7 +57,6 @@ export function scgiLimits(options: ScgiOptions = {}): ScgiLimits {
   }
 }
 
-/** The limits of a kid. */
 export function limitsOf(settings: KidSettings): ScgiLimits {
   return scgiLimits({
     headersTimeout: givenLimit(settings, 'headersTimeout'),

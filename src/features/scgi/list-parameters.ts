@@ -1,8 +1,8 @@
-/** A handler for tests: it answers with the request's own parameters, so that you can see what a web server sends. */
+/** A diagnostic handler that echoes the request's parameters, to show what a web server sends. */
 
 import type { Produce } from './handler.js'
 
-/** Writes one line for each parameter as plain text, sorted by name. The value is in the form of JSON.stringify. */
+/** Writes one plain-text line per parameter, sorted by name, with the value as a JSON string. */
 export const listParameters: Produce = (env, _body, out) => {
   out.write('Content-Type: text/plain; charset=utf-8\r\n\r\n')
   for (const name of Object.keys(env).sort()) {

@@ -1,4 +1,4 @@
-/** Notes SCGI requests for all who want to know of them: the scoreboard, the access log. */
+/** Reports SCGI requests to observers, such as the scoreboard and the access log. */
 
 import type { Socket } from 'node:net'
 import type { Kid } from '../../kid/kernel/handler/handler.js'
@@ -7,7 +7,7 @@ import { plain } from '../../system/sockets/client-name.js'
 import type { ScgiEnv } from './header-parser.js'
 import type { Response } from './response.js'
 
-/** Tells those who note requests of one that has come, and later of its response. */
+/** Reports a request to the observers now, and its status and size when the response closes. */
 export function noteRequest(
   env: ScgiEnv,
   begun: number,
@@ -17,7 +17,7 @@ export function noteRequest(
 ): void {
   if (whoNoteRequests.length === 0) return
   const noted = {
-    // As soon as the request is there: later the client may have sent more, or have gone.
+    // Read `kid.waited` now: later the client may have sent more data or disconnected.
     ...{ begun, kid, waited: kid.waited },
     address: plain(env.REMOTE_ADDR ?? socket.remoteAddress ?? ''),
     method: env.REQUEST_METHOD ?? '',
@@ -35,7 +35,7 @@ export function noteRequest(
   })
 }
 
-/** The status that a web server makes of a CGI response (RFC 3875, section 6.3.3). */
+/** The HTTP status that a web server derives from a CGI response (RFC 3875, section 6.3.3). */
 export function statusIn(beginning: string): number {
   if (beginning === '') return 499
   const [header = ''] = beginning.split(/\r?\n\r?\n/, 1)

@@ -1,4 +1,4 @@
-/** The answer to a request that a handler did not answer: a status, in plain text. */
+/** The plain-text error response for a request that the handler did not answer. */
 
 const reasons = {
   400: 'Bad Request',
@@ -6,7 +6,7 @@ const reasons = {
   500: 'Internal Server Error',
 }
 
-/** Returns a whole response with this status. */
+/** Returns a complete CGI response with this status. */
 export function plainAnswer(status: keyof typeof reasons = 400): string {
   const text = `${status} ${reasons[status]}`
   return `Status: ${text}\r\nContent-Type: text/plain\r\n\r\n${text}\n`

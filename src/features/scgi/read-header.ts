@@ -1,4 +1,4 @@
-/** Reads the header of a request from its socket, within a time limit. The body stays in the socket. */
+/** Reads an SCGI header from a socket, with a timeout. Leaves the body unread. */
 
 import type { Socket } from 'node:net'
 import { ScgiClientError } from './client-error.js'
@@ -8,8 +8,9 @@ import type { ScgiLimits } from './limits.js'
 type Header = Extract<HeaderResult, { type: 'complete' }>
 
 /**
- * Settles with the header, or with an error if the header is wrong. If the client left without sending anything, settles
- * with undefined. Afterwards the socket is paused, and the bytes after the header are back in it. Never rejects.
+ * Resolves with the header, with an error if it is invalid or late, or with undefined if the client
+ * closed without sending anything. Leaves the socket paused, with the bytes after the header
+ * unshifted. Never rejects.
  */
 export function readHeader(
   socket: Socket,

@@ -1,4 +1,7 @@
-/** The body of a request: a stream of exactly CONTENT_LENGTH bytes from the socket. It reads as fast as the handler does. */
+/**
+ * The body of an SCGI request: a stream of exactly CONTENT_LENGTH bytes from the socket, with
+ * backpressure.
+ */
 
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
@@ -7,21 +10,23 @@ import { ScgiClientError } from './client-error.js'
 import type { ScgiLimits } from './limits.js'
 
 /**
- * Fails with an ScgiClientError if the client goes away before the end, or if the kid has waited for it longer than
- * it may. If it is destroyed, the socket is paused and otherwise unchanged.
+ * Fails with an ScgiClientError if the client disconnects early or exceeds `requestTimeout`.
+ * Destroying the stream only pauses the socket.
  */
 export class RequestBody extends Readable {
   readonly #socket: Socket
   readonly #length: number
   #missing: number
   readonly #limits: ScgiLimits
-  /** When the request counts as begun. */
+  /** The start of `requestTimeout`, moved forward by received bytes and by pauses. */
   #since: number
-  /** Since when the handler wants no more; undefined while it waits for the client. */
+  /** When backpressure paused the socket; undefined while the stream is waiting for the client. */
   #pausedAt: number | undefined
   #timer: NodeJS.Timeout | undefined
 
-  /** Takes a paused socket. Only this stream may read from it, until the stream has ended or is destroyed. */
+  /**
+   * Takes a paused socket, which nothing else may read until this stream has ended or is destroyed.
+   */
   constructor(socket: Socket, length: number, begun: number, limits: ScgiLimits) {
     super()
     this.#socket = socket
@@ -30,7 +35,8 @@ export class RequestBody extends Readable {
     this.#limits = limits
     this.#since = begun
     this.#pausedAt = performance.now()
-    // A handler that does not read the body need not hear of its error. But without a listener the error would end the kid.
+    // A handler that ignores the body has no `error` listener, and an unhandled error would crash
+    // the kid.
     this.on('error', () => {})
     if (length === 0) {
       this.push(null)
@@ -55,7 +61,7 @@ export class RequestBody extends Readable {
   }
 
   readonly #onData = (piece: Buffer): void => {
-    // Drop what comes after the body.
+    // Discard any bytes beyond the body.
     const part = piece.length > this.#missing ? piece.subarray(0, this.#missing) : piece
     this.#missing -= part.length
     const now = performance.now()
@@ -82,7 +88,10 @@ export class RequestBody extends Readable {
     this.#socket.off('data', this.#onData).off('end', this.#onShort).off('close', this.#onShort)
   }
 
-  /** Fails if the client has had its time. That may become longer, so this looks again when it is over. */
+  /**
+   * Fails the stream if the timeout has passed. The deadline can move, so the timer checks again
+   * when it fires.
+   */
   #look(): void {
     const left = this.#since + this.#limits.requestTimeout - performance.now()
     if (left > 0) {

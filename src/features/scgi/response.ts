@@ -1,4 +1,7 @@
-/** The stream that the handler writes its response to. It sends straight to the client, and its end ends our side. */
+/**
+ * The stream to which an SCGI handler writes its response. It forwards to the socket, and ending it
+ * half-closes the socket.
+ */
 
 import type { Socket } from 'node:net'
 import { Writable } from 'node:stream'
@@ -7,38 +10,40 @@ import { ScgiClientError } from './client-error.js'
 
 type Callback = (error?: Error | null) => void
 
-/** How much of a response is searched for a status, in bytes. */
+/** How much of a response is searched for its status. */
 const mostOfHeader = 4_096
 
-/**
- * Ends a connection so that the client can see that the response is incomplete: a normal end would mean a whole response.
- */
+/** Resets the connection, because in SCGI a normal close means that the response is complete. */
 function abort(socket: Socket): void {
-  // A Unix socket cannot be reset, nor can a connection whose client has already gone.
+  // Neither a Unix socket nor a disconnected one can be reset.
   if (socket.destroyed || socket.remoteAddress === undefined) socket.destroy()
   else socket.resetAndDestroy()
 }
 
 /**
- * Makes the writer wait while the client does not read. If it is destroyed before its end, the connection is reset. Fails
- * with an ScgiClientError if the client has gone, or takes nothing for `timeout` milliseconds.
+ * Applies the socket's backpressure. Destroying the stream before it finishes resets the
+ * connection. Fails with an ScgiClientError if the client disconnects or reads nothing for
+ * `timeoutMs`.
  */
 export class Response extends Writable {
   readonly #socket: Socket
-  /** What was written first, for those who note its status; undefined if nobody does. */
+  /**
+   * The first bytes written, from which the status is parsed; undefined if requests are not
+   * observed.
+   */
   beginning: string | undefined
 
-  /** `onStuck` is called before the connection is ended because the client took nothing. */
+  /** `onTimeout` is called before the connection is reset for a send timeout. */
   constructor(socket: Socket, timeout: number, onStuck = () => {}) {
     super()
     this.#socket = socket
-    // If the handler has nothing left to write, it need not hear that the client has gone.
+    // A handler that has finished writing need not handle a disconnect.
     this.on('error', () => {})
     socket.on('error', (cause) => this.#gone(cause))
     socket.on('close', () => this.#gone())
     if (socket.destroyed) this.#gone()
     if (!Number.isFinite(timeout)) return
-    // Node.js restarts this timeout whenever the client takes any part of the buffered data.
+    // Node.js restarts this timeout whenever the client reads any of the buffered data.
     socket.setTimeout(timeout, () => {
       if (socket.writableLength === 0) return
       const message = `the client read nothing for ${timeout} ms`
@@ -47,7 +52,7 @@ export class Response extends Writable {
     })
   }
 
-  /** Whether the client may already have a part of the response. */
+  /** Whether any part of the response may have been sent. */
   get begun(): boolean {
     return this.#socket.bytesWritten > 0 || this.writableLength > 0
   }
@@ -80,7 +85,7 @@ export class Response extends Writable {
     callback(error)
   }
 
-  /** A write may fail before the socket reports the error. */
+  /** Wraps a write callback, which may get the error before the socket emits it. */
   #told(callback: Callback): Callback {
     return (error) => {
       if (error) this.#gone(error)
@@ -89,7 +94,7 @@ export class Response extends Writable {
   }
 
   #gone(cause?: Error): void {
-    // The response is already destroyed, by this class or by the handler. There is nothing to report.
+    // The response has already finished or been destroyed, so there is nothing to report.
     if (this.writableFinished || this.destroyed) return
     const why = cause === undefined ? '' : `: ${reasonOf(cause)}`
     const message = `the connection closed before the response was complete${why}`
