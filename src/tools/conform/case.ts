@@ -1,25 +1,28 @@
-/** The type of a case, and what several cases need. */
+/** The type of a conformance test case, and the functions that several cases share. */
 
 import type { Answered, Trial } from './trial.js'
 
-/** One case. */
+/** One conformance test case. */
 export interface Case {
   readonly title: string
-  /** Throws Failure if the kid fails. May return a remark, printed beside the title. */
+  /** Throws ConformanceFailure if the kid fails. May return a remark to print next to the title. */
   run(trial: Trial): Promise<string | undefined>
-  /** Why the case does not apply to this kid; undefined if it does. */
+  /** Returns the reason to skip the case for this kid, or undefined to run it. */
   skip?(trial: Trial): string | undefined
-  /** How the kid starts: `unready` does not wait until it is up, `other version` names another version of the protocol. */
+  /**
+   * How to start the kid: `unready` does not wait until it is up, and `other version` passes it an
+   * unsupported protocol version.
+   */
   readonly start?: 'unready' | 'other version'
-  /** The kid is gone at the end: it has left by itself, or has failed. */
+  /** The kid is no longer running after this case, because it has exited or failed. */
   readonly ends?: true
 }
 
-/** Skips a case that only a kid with several slots can meet. */
+/** A `skip` function for cases that need a kid with more than one slot. */
 export const oneSlot = ({ kid }: Trial) =>
   kid.slots === 1 ? 'it has only one slot, so this case does not apply' : undefined
 
-/** Gives the kid a connection whose client has not sent anything yet. */
+/** Makes the kid accept a connection whose client has not sent anything yet. */
 export async function inHand(trial: Trial): Promise<Answered> {
   await trial.connect()
   return trial.order()

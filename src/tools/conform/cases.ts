@@ -1,4 +1,4 @@
-/** The cases that a kid must pass, as a table of titles and steps. */
+/** The conformance test cases that a kid must pass. */
 
 import { formatCommand } from '../../protocol/commands.js'
 import { MAX_SEQ } from '../../protocol/limits.js'
@@ -8,11 +8,11 @@ import { standing } from './standing.js'
 
 const pressure = formatCommand({ type: 'pressure' })
 
-/** The largest number of connections held or ordered at once. A kid may have a thousand slots. */
+/** Maximum number of connections to hold or order at once. A kid may have a thousand slots. */
 const several = 4
 /**
- * How long, in milliseconds, to wait between the pieces of a line, so that the kid reads each by itself. If it does not,
- * the case still holds.
+ * Delay between the fragments of a line, so that the kid gets each one in a separate read. The case
+ * is still valid if they arrive together.
  */
 const pieceApart = 30
 
@@ -23,7 +23,8 @@ const orders: readonly Case[] = [
     title: 'order with a connection waiting',
     async run(trial) {
       await trial.connect()
-      // The client is silent until it is answered. So a kid that serves first would wait for ever.
+      // The client sends nothing until the order is answered, so a kid that serves before it
+      // answers times out here.
       await trial.finish(await trial.order())
       return undefined
     },
@@ -102,7 +103,7 @@ const reading: readonly Case[] = [
     title: 'a command split across writes',
     async run(trial) {
       await trial.connect()
-      // The second piece ends within the order's number.
+      // Split the line in the middle of the order's sequence number.
       const seq = 1_234_567
       const order = trial.order({ seq }, async (line) => {
         const half = line.indexOf('4567')
@@ -195,7 +196,8 @@ const keeping: readonly Case[] = [
         await Promise.all([trial.finish(order), trial.finish(parked)])
         return undefined
       }
-      // The kid had no free slot. It has then served the parked connection, and owes a slot to the one that waits.
+      // The kid had no free slot, so it served the parked connection first. It must still accept
+      // the waiting connection afterwards.
       await trial.finish(parked)
       await trial.finish(await trial.order())
       return undefined
@@ -209,7 +211,7 @@ const accidents: readonly Case[] = [
     async run(trial) {
       const client = await trial.connect()
       client.reset()
-      // On some systems the connection can still be accepted, on others it cannot.
+      // Whether a reset connection can still be accepted depends on the operating system.
       const order = await trial.order({ least: 0 })
       if (order.clients.length > 0) await trial.untilDone(order)
       await trial.serve()
@@ -243,7 +245,7 @@ const accidents: readonly Case[] = [
   },
 ]
 
-/** All cases in their order. Cases that leave the kid alive share one kid. */
+/** All cases, in the order in which they run. Consecutive cases reuse the kid while it is alive. */
 export const cases: readonly Case[] = [
   {
     title: 'the first line is idle SLOTS',

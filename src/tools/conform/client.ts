@@ -1,22 +1,25 @@
-/** A client of a kid under test. It connects, stays silent until it is told to speak, and records what happens. */
+/**
+ * A TCP client for the kid under test. It connects, sends nothing until a case asks it to, and
+ * records what happens to the connection.
+ */
 
 import { connect, type Socket } from 'node:net'
 import type { SocketAddress } from '../../options/listen-address.js'
 
 export class Client {
   readonly #socket: Socket
-  /** The kernel has put the connection into the backlog. */
+  /** The handshake is complete, so the connection is in the backlog. */
   connected = false
-  /** How many bytes have come. Their content does not matter. */
+  /** Only the number of bytes is recorded, because their content does not matter. */
   received = 0
   /** The connection has closed, for any reason. */
   closed = false
-  /** Why the connection failed: ECONNREFUSED, ECONNRESET. */
+  /** The error code if the connection failed, such as ECONNREFUSED or ECONNRESET. */
   error: string | undefined
-  /** Settles once the client is connected, or has failed to connect. */
+  /** Resolves once the client has connected or has failed to connect. */
   readonly settled: Promise<void>
 
-  /** `changed` is called after each change of the fields above. */
+  /** `onChange` is called whenever one of the public fields changes. */
   constructor(address: SocketAddress, changed: () => void) {
     const socket = connect(
       address.kind === 'unix' ? { path: address.path } : { host: address.host, port: address.port },
@@ -42,9 +45,9 @@ export class Client {
     })
   }
 
-  /** Sends everything the client has to send, and ends its side. */
+  /** Sends the whole request and half-closes the connection. */
   say(text: string): void {
-    // A kid may serve without reading, and may already have ended the connection.
+    // A kid may respond without reading, so it may have closed the connection already.
     if (this.#socket.writable) this.#socket.end(text)
   }
 
@@ -53,7 +56,7 @@ export class Client {
     this.#socket.destroy()
   }
 
-  /** Closes the connection as a client that crashes: the kid gets ECONNRESET. */
+  /** Closes the connection with a TCP RST, like a crashing client. The kid gets ECONNRESET. */
   reset(): void {
     this.#socket.resetAndDestroy()
   }

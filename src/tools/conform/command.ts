@@ -12,19 +12,19 @@ import { decodeLineEnds } from '../../options/rows/accepting.js'
 import { conformDefaults } from './flags.js'
 import { conform, type Limits, type Result, titles } from './run.js'
 
-/** Which cases to run, and how. */
+/** The parsed command line: which cases to run, and how. */
 interface Wanted {
   readonly options: Options
   readonly limits: Limits
-  /** The text that a case's title must contain; empty for all cases. */
+  /** Only cases whose title contains this text are run. Empty to run all cases. */
   readonly only: string
 }
 
-/** Tests the kid. Resolves to the exit code. Throws UsageError. */
+/** Runs the conformance tests and resolves to the exit code. Throws UsageError. */
 export async function runConform(texts: Texts): Promise<number> {
   const { options, limits, only } = read(texts)
   const counts = { ok: 0, FAIL: 0, skip: 0 }
-  // The reader has closed the pipe, as `head` does. The kids end with this process.
+  // EPIPE: the reader has closed the pipe, as `head` does. The kids exit with this process.
   process.stdout.once('error', () => process.exit(exitCodes.failed))
   for await (const result of conform(options, limits, only)) {
     counts[result.outcome]++
@@ -37,14 +37,14 @@ export async function runConform(texts: Texts): Promise<number> {
   return failed === 0 ? exitCodes.stopped : exitCodes.failed
 }
 
-/** Formats a case. If it has failed, the kid's output follows. */
+/** Formats the result of one case, followed by the kid's output if the case failed. */
 function format({ title, outcome, remark, output }: Result): string {
   const first = `${outcome.padEnd(4)} ${title}`
   const rest = remark === undefined ? '' : outcome === 'ok' ? ` (${remark})` : `: ${remark}`
   return [first + rest, ...output.map((line) => `     the kid wrote: ${line}`), ''].join('\n')
 }
 
-/** The flags that a server has too. */
+/** Flags that `conform` shares with the server. */
 const shared = ['kid', 'handler', 'protocol', 'slots', 'readyTimeout', 'acceptTimeout'] as const
 
 function read(texts: Texts): Wanted {
@@ -55,10 +55,10 @@ function read(texts: Texts): Wanted {
     const value = text(name)
     if (value !== undefined) given[name] = convert(name, value, flagName(name))
   }
-  // Only deadlines count here, so no answer is late.
+  // Only hard timeouts matter here, so turn off the detection of late orders.
   const options = parseOptions({ ...given, kids: 1, lateAfter: 'never' })
   const done = text('doneTimeout') ?? conformDefaults.doneTimeout
-  // Check it with the limits of another timeout.
+  // --done-timeout is not a server option, so validate it with the rules of stopTimeout.
   checkOption('stopTimeout', done, '--done-timeout')
   return {
     options,

@@ -1,4 +1,7 @@
-/** A kid under test. It is started as the parent starts a kid. A case sends it commands and reads its answers. */
+/**
+ * The kid under test. It is spawned the same way as by a real parent, and the cases send it
+ * commands and check its status lines.
+ */
 
 import pTimeout from 'p-timeout'
 import { reasonOf } from '../../errors.js'
@@ -13,23 +16,26 @@ import type { Listener } from '../../system/sockets/listeners.js'
 import { EndedConnections } from './ended.js'
 import { Judge } from './judge.js'
 
-/** The kid has failed a case. The message is printed after the title: what was expected, and what came. */
+/**
+ * The kid has failed a case. The message, printed after the title, gives the expected and the
+ * actual behavior.
+ */
 export class Failure extends Error {}
 
-/** The answer to an order. */
+/** A kid's reply to an order. */
 export type Answer = Extract<Status, { type: 'accepted' | 'failed' }>
 
-/** How often, in milliseconds, to check conditions that have no event. */
+/** Polling interval for conditions that have no event. */
 const lookAgain = 10
-/** How long, in milliseconds, a kid that has closed its pipes may take to die. */
+/** How long to wait for a kid to exit after it has closed its pipes. */
 const dying = 500
-/** How many lines to show: of what the kid said in a case, and of its standard output and error. */
+/** Maximum number of status lines, and of stdout and stderr lines, to show for a failed case. */
 const mostShown = 6
 
 export class DrivenKid {
-  /** How the kid ended; undefined while it lives. */
+  /** The kid's exit status, or undefined while it is running. */
   end: KidEnd | undefined
-  /** The kid's answers by order number, and the connections that it has reported as ended. */
+  /** The kid's replies to orders, by sequence number. */
   readonly answers = new Map<number, Answer>()
   readonly ended = new EndedConnections()
   readonly #process: KidProcess
@@ -38,11 +44,14 @@ export class DrivenKid {
   readonly #watchers = new Set<() => void>()
   #said: string[] = []
   #breach: string | undefined
-  /** What the kid has done to its command pipe. */
+  /** Set when a write to the command pipe fails: the kid has closed it or let it fill up. */
   #deaf: string | undefined
   #hungUp = false
 
-  /** Starts the kid. Throws SystemError if there are no descriptors for its pipes. Any later failure appears in `end`. */
+  /**
+   * Spawns the kid. Throws SystemError if there are no file descriptors for its pipes. Later
+   * failures are reported in `end`.
+   */
   constructor(options: Options, listeners: readonly Listener[], number: number) {
     this.#judge = new Judge(settingsOf(options, listeners))
     this.#process = new KidProcess(
@@ -72,22 +81,22 @@ export class DrivenKid {
     this.#process.output.release()
   }
 
-  /** How many connections the kid serves at once; 0 until it is up. */
+  /** The number of connections that the kid can serve at once; 0 until it is up. */
   get slots(): number {
     return this.#judge.slots
   }
 
-  /** How many connections the kid holds, by its own account. */
+  /** The number of open connections, according to the kid's status lines. */
   get held(): number {
     return this.#judge.held
   }
 
-  /** How many of these are parked. */
+  /** The number of parked connections, which are included in `held`. */
   get parked(): number {
     return this.#judge.parked
   }
 
-  /** Whether the kid takes no normal order at present, and whether it takes standing orders then. */
+  /** Whether all slots are taken, so that the kid can take only standing orders. */
   get isBusy(): boolean {
     return this.#judge.isBusy
   }
@@ -103,38 +112,42 @@ export class DrivenKid {
     return this.#judge.saidLeaving
   }
 
-  /** The last lines of the kid's standard output and error. They are complete after `dispose`. */
+  /** The last lines of the kid's stdout and stderr. Complete only after `dispose`. */
   get output(): readonly string[] {
     return this.#output
   }
 
-  /** Writes to the command pipe, whole lines or parts. Throws Failure if the kid does not read them. */
+  /**
+   * Writes whole or partial lines to the command pipe. Throws ConformanceFailure if the pipe is
+   * full or closed.
+   */
   async send(text: string): Promise<void> {
     const result = this.#process.pipes?.send(text) ?? 'gone'
     if (result === 'sent') return
     this.#deaf = result === 'full' ? 'let its command pipe fill up' : 'closed its command pipe'
-    // The kid is probably dying. How it dies says more than the closed pipe, so wait for that.
+    // The kid is probably exiting. Wait for that, because its exit status explains more than the
+    // closed pipe does.
     await this.until(() => undefined, dying, 'it to read its commands')
   }
 
-  /** Returns the line of an order, `standing` or not, and counts the order as given. */
+  /** Records a normal or standing order as sent, and returns its command line. */
   orderLine(seq: number, listener: number, count: number, standing: boolean): string {
     this.#judge.ordered(seq, listener, count, standing)
     return formatCommand({ type: standing ? 'next' : 'accept', seq, listener, count })
   }
 
-  /** Returns the line that tells the kid to leave, and counts it as sent. */
+  /** Records the `leave` command as sent, and returns its command line. */
   leaveLine(): string {
     this.#judge.toldToLeave()
     return formatCommand({ type: 'leave' })
   }
 
-  /** The kid was asked for a report, so it may send one. */
+  /** Records that a report was requested, so that sending one is not a protocol violation. */
   mayReport(): void {
     this.#judge.asked()
   }
 
-  /** Sends a ping. Settles when the kid has answered it. Throws Failure if it does not within `limit` milliseconds. */
+  /** Sends a ping and waits for the pong. Throws ConformanceFailure after `timeoutMs`. */
   async ping(limit: number): Promise<void> {
     this.#judge.pinged()
     await this.send(formatCommand({ type: 'ping' }))
@@ -150,25 +163,26 @@ export class DrivenKid {
     this.#process.signal(name)
   }
 
-  /** Reads everything that the kid has said so far. */
+  /** Synchronously reads all status lines that are waiting in the pipe. */
   readDry(): void {
     this.#process.pipes?.readDry()
   }
 
-  /** Forgets what the kid said, because another case begins. */
+  /** Clears the recorded status lines at the start of a new case. */
   forget(): void {
     this.#said = []
   }
 
-  /** Something has changed. Lets `until` look again. */
+  /** Makes every pending `waitFor` check its condition again. */
   changed(): void {
     for (const watcher of [...this.#watchers]) watcher()
   }
 
   /**
-   * Calls `look` until it returns something other than undefined, and returns that. Throws Failure if that takes longer
-   * than `limit` milliseconds, if the kid breaks the protocol, or if it ends and not `mayEnd`. The message says what was
-   * `expected`, and after a timeout also the `hint`. Throws what `look` throws.
+   * Calls `poll` until it returns something other than undefined, and returns that value. Throws
+   * ConformanceFailure after `timeoutMs`, on a protocol violation, or if the kid exits and `mayEnd`
+   * is false. The error message includes `expected`, and also `hint` after a timeout. Errors thrown
+   * by `poll` propagate.
    */
   async until<T>(
     look: () => T | undefined,
@@ -195,7 +209,8 @@ export class DrivenKid {
       watcher()
     })
     const fallback = () => {
-      // This process may have been blocked. What the kid said in time is then still in the pipe.
+      // Our own event loop may have been blocked, in which case a timely reply is still in the
+      // pipe.
       this.readDry()
       const result = find()
       if (result !== undefined) return result
@@ -211,7 +226,10 @@ export class DrivenKid {
     }
   }
 
-  /** Throws Failure if the kid has broken the protocol, or has ended without having said that it leaves. */
+  /**
+   * Throws ConformanceFailure if the kid has violated the protocol, or has exited without sending
+   * `leaving`.
+   */
   check(): void {
     this.readDry()
     if (this.#breach !== undefined || (this.end !== undefined && !this.saidLeaving)) {
@@ -219,7 +237,9 @@ export class DrivenKid {
     }
   }
 
-  /** Kills the kid if it lives. Settles when the kid is gone and its last output was read. */
+  /**
+   * Kills the kid if it is running. Resolves when it has exited and all its output has been read.
+   */
   async dispose(): Promise<void> {
     this.#process.ignore()
     this.#process.signal('SIGKILL')
@@ -241,7 +261,8 @@ export class DrivenKid {
     this.ended.hear(status)
     const breach = this.#judge.hear(status)
     if (breach !== undefined) this.#break(`it ${breach}`)
-    // Later, when everything from the same write was read: the answer may come after a line on an earlier order.
+    // Defer until all lines of the same write are parsed: the reply may follow a line about an
+    // earlier order.
     queueMicrotask(() => this.changed())
   }
 
@@ -263,7 +284,7 @@ export class DrivenKid {
   }
 }
 
-/** Says how a kid ended, in words that follow "it". */
+/** Describes how a kid exited, as a phrase that follows "it". */
 export function howItEnded({ code, signal, spawnError }: KidEnd): string {
   if (spawnError !== undefined) return `could not be started: ${reasonOf(spawnError)}`
   return signal === null ? `exited with code ${code}` : `was killed by ${signal}`

@@ -1,18 +1,21 @@
-/** Counts which connections a kid under test has reported as ended, by order. Used when a case waits for that. */
+/**
+ * Counts, per order, the connections that the kid under test has reported as ended, so that a case
+ * can wait for them.
+ */
 
 import { PARKED_SEQ } from '../../protocol/limits.js'
 import type { Status } from '../../protocol/statuses.js'
 
 /*
- * If a connection ends while it is parked, the kid does not name its order. These are counted together, and each order may
- * take as many of them as it has parked.
+ * When a parked connection ends, the status line does not identify its order. Such connections are
+ * counted together, and each order may claim as many of them as it has parked.
  */
 export class EndedConnections {
   readonly #ended = new Map<number, number>()
   readonly #parked = new Map<number, number>()
   #endedParked = 0
 
-  /** The kid has sent a status. */
+  /** Updates the counts from a status line. */
   hear(status: Status): void {
     switch (status.type) {
       case 'done':
@@ -28,13 +31,16 @@ export class EndedConnections {
         add(this.#parked, status.seq, -status.count)
         return
       default:
-        // biome-ignore format: these end nothing
+        // biome-ignore format: none of these ends a connection
         status.type satisfies 'idle' | 'accepted' | 'failed' | 'waiting' | 'leaving' | 'shutdown' | 'label' | 'detach'
           | 'ended' | 'detached' | 'client' | 'reported' | 'pong' | 'abandoned' | 'overload' | 'queues' | 'queued'
     }
   }
 
-  /** Whether all `count` connections of an order have ended. If so, those that ended while parked are used up. */
+  /**
+   * Whether all `count` connections of an order have ended. If so, the order claims those that
+   * ended while parked, so that no other order counts them.
+   */
   all(seq: number, count: number): boolean {
     const missing = count - (this.#ended.get(seq) ?? 0)
     const fromParked = Math.min(this.#endedParked, this.#parked.get(seq) ?? 0)

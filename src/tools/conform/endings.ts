@@ -1,4 +1,4 @@
-/** The cases in which a kid must end: told to leave, without a parent, or by a signal. */
+/** The cases in which a kid must exit: on `leave`, on EOF from its parent, or on a signal. */
 
 import { formatCommand } from '../../protocol/commands.js'
 import { environmentNames } from '../../protocol/limits.js'
@@ -6,10 +6,10 @@ import { type Case, inHand, oneSlot } from './case.js'
 import { Failure, howItEnded } from './driven-kid.js'
 import type { Trial } from './trial.js'
 
-/** How long, in milliseconds, the parent waits after SIGQUIT before it kills. */
+/** How long a real parent waits after SIGQUIT before it sends SIGKILL. */
 const quitTimeout = 1_000
 
-/** Waits until the kid has left, and checks its exit code. */
+/** Waits for the kid to exit, and checks that its exit code is 0. */
 async function leaves(trial: Trial): Promise<void> {
   const end = await trial.untilGone()
   if (end.code !== 0) {
@@ -75,8 +75,9 @@ export const endings: readonly Case[] = [
       const order = await inHand(trial)
       const parks = await trial.parks()
       trial.closeListeners()
-      // The parent sends `unpark` only to a kid that has nothing but parked connections. To other kids it is an unknown
-      // command. Both go in one write, because a kid that has nothing left may end at the first.
+      // A real parent sends `unpark` only to a kid whose connections are all parked; other kids
+      // treat it as an unknown command. Send both commands in one write, because a kid without
+      // connections may exit right after `leave`.
       await trial.kid.send(trial.kid.leaveLine() + formatCommand({ type: 'unpark' }))
       if (!parks) await trial.finish(order)
       await leaves(trial)

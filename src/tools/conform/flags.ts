@@ -1,13 +1,15 @@
-/** The flags of `preforkd conform`, for commander. Their values stay text until `conform.ts` reads them. */
+/**
+ * Defines the flags of `preforkd conform` for commander. Their values stay strings until
+ * `command.ts` parses them.
+ */
 
 import { Command } from 'commander'
 import { UsageError } from '../../errors.js'
 import { defaultText, rowOf } from '../../options/registry.js'
 import type { Subcommand } from '../../subcommand.js'
 
-/** The values of flags that are not given. */
 export const conformDefaults = {
-  // Most protocols use lines.
+  // Most protocols are line-based.
   send: 'conform\\n',
   doneTimeout: '5s',
 } as const
@@ -22,9 +24,9 @@ export const conform: Subcommand = {
   ],
 }
 
-/** Makes the subcommand. `onTexts` gets the given flags as text, by their names in camelCase. */
+/** Creates the subcommand. `onFlags` receives the raw flag values, keyed by camelCase name. */
 function conformCommand(onTexts: (texts: Record<string, string>) => void): Command {
-  // biome-ignore format: one a line
+  // biome-ignore format: one flag per line
   const flags: readonly (readonly [flag: string, meaning: string, standard?: string])[] = [
     ['--kid <COMMAND>', 'Shell command that runs the kid, as for preforkd --kid.'],
     ['--handler <FILE>', "Instead of --kid: test preforkd's own kid with this handler."],

@@ -1,4 +1,7 @@
-/** Checks whether a kid may say what it says. Uses the parent's own rules, with the orders of a trial instead of a round. */
+/**
+ * Validates a kid's status lines with the real parent's state machine. The orders come from the
+ * test case instead of from a round.
+ */
 
 import { ping } from '../../core/kids/hanging.js'
 import type { Kid } from '../../core/kids/kid-record.js'
@@ -13,11 +16,11 @@ import { onStatus } from '../../core/statuses.js'
 import { newStep, type Step } from '../../core/step.js'
 import type { Status } from '../../protocol/statuses.js'
 
-/** The time of every event. Deadlines are not checked here. */
+/** A constant clock, because timeouts are not checked here. */
 const now = 0
 
 export class Judge {
-  /** The scoreboard of a parent that has only this kid. */
+  /** The state of a parent that has only this kid. */
   readonly state: State
   readonly #kid: Kid
 
@@ -26,27 +29,27 @@ export class Judge {
     this.#kid = addKid(this.#step())
   }
 
-  /** How many connections the kid serves at once; 0 until it is up. */
+  /** The number of connections that the kid can serve at once; 0 until it is up. */
   get slots(): number {
     return this.#kid.slots
   }
 
-  /** How many connections the kid holds, by its own account. */
+  /** The number of open connections, according to the kid's status lines. */
   get held(): number {
     return this.#kid.held + this.#kid.parked
   }
 
-  /** How many of these are parked. */
+  /** The number of parked connections, which are included in `held`. */
   get parked(): number {
     return this.#kid.parked
   }
 
-  /** Whether the kid has said that it leaves. */
+  /** Whether the kid has sent `leaving`. */
   get saidLeaving(): boolean {
     return this.#kid.saidLeaving
   }
 
-  /** Whether every slot is taken, and whether the kid takes standing orders then. */
+  /** Whether all slots are taken. */
   get isBusy(): boolean {
     return stateOf(this.#kid) === 'busy'
   }
@@ -54,18 +57,18 @@ export class Judge {
     return this.#kid.takesStanding
   }
 
-  /** The kid was given an order, `standing` or not. The trial chooses the order's number. */
+  /** Records a normal or standing order. The test case chooses its sequence number. */
   ordered(seq: number, listener: ListenerNumber, count: number, standing = false): void {
     this.state.numbers.nextSeq = seq
     giveOrder(this.#step(), this.#kid, listener, count, standing ? 'standing' : 'plain')
   }
 
-  /** The kid was asked what its detached connections are doing. */
+  /** Records that the kid was asked for a report on its detached connections. */
   asked(): void {
     this.#kid.reporting ??= { named: 0 }
   }
 
-  /** Whether the kid answers pings, and whether it still has to answer one. */
+  /** Whether the kid has announced that it answers pings. */
   get takesPings(): boolean {
     return this.#kid.takesPings
   }
@@ -73,17 +76,16 @@ export class Judge {
     return this.#kid.ping !== undefined
   }
 
-  /** The kid was sent a ping. */
   pinged(): void {
     ping(this.#step(), this.#kid)
   }
 
-  /** The kid was told to leave. */
+  /** Records that the kid was sent `leave`. */
   toldToLeave(): void {
     tellToLeave(this.#step(), this.#kid)
   }
 
-  /** The kid has sent a status. Returns why it must not, or undefined. */
+  /** Applies a status line. Returns a description of the protocol violation, if there is one. */
   hear(status: Status): string | undefined {
     const wrong = onStatus(this.#step(), this.#kid, status)
     if (status.type === 'pong') this.#kid.ping = undefined

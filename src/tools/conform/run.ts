@@ -1,4 +1,7 @@
-/** Runs all cases on a kid, one after the other. The command `preforkd conform` prints the results. */
+/**
+ * Runs the conformance cases against a kid, one after another. `preforkd conform` prints the
+ * results.
+ */
 
 import type { Options } from '../../options/registry.js'
 import { environmentNames } from '../../protocol/limits.js'
@@ -13,23 +16,23 @@ export type { Limits } from './trial.js'
 export interface Result {
   readonly title: string
   readonly outcome: 'ok' | 'FAIL' | 'skip'
-  /** After a failure, what was expected and what came. Otherwise a remark, or undefined. */
+  /** For a failure, the expected and the actual behavior. Otherwise an optional remark. */
   readonly remark: string | undefined
-  /** After a failure: the last lines of the kid's standard output and error. */
+  /** For a failure, the last lines of the kid's stdout and stderr. */
   readonly output: readonly string[]
 }
 
-/** A version of the protocol that does not exist. */
+/** A protocol version that does not exist. */
 const otherVersion = '0'
 
 /** The titles of all cases, in order. */
 export const titles: readonly string[] = cases.map(({ title }) => title)
 
 /**
- * Runs the cases whose titles contain `only`. Stops early if no kid comes up. `options` say which kid to start. If a case
- * ends its kid, the next case starts a new one.
+ * Runs the cases whose titles contain `only`, against the kid that `options` describe. If a case
+ * ends its kid, the next case spawns a new one. Stops early if a kid does not come up.
  *
- * Throws ListenError or SystemError if this system fails, not the kid.
+ * Throws ListenError or SystemError for failures of the system, as opposed to the kid.
  */
 export async function* conform(
   options: Options,
@@ -46,7 +49,7 @@ export async function* conform(
         yield { title, outcome: 'skip', remark: "this is preforkd's own kid", output: [] }
         continue
       }
-      // A kid that has said that it leaves may do so, so start another.
+      // A kid that has sent `leaving` may exit at any time, so spawn a new one.
       if (start !== undefined || trial?.kid.saidLeaving) {
         await trial?.dispose()
         trial = undefined
@@ -60,7 +63,7 @@ export async function* conform(
         trial = undefined
       }
       yield { title, ...result, output: failed ? [...kid.output] : [] }
-      // The next kid would not come up either, and each would take its full time.
+      // The next kids would not come up either, and each would cost the full ready timeout.
       if (failed && kid.slots === 0 && !(start && ends)) return
     }
   } finally {
@@ -86,8 +89,8 @@ async function tryCase(each: Case, trial: Trial): Promise<Pick<Result, 'outcome'
 }
 
 /**
- * The options for a kid that is told another version of the protocol. undefined for preforkd's own kid, whose command the
- * user does not choose.
+ * Returns options that start the kid with an unsupported protocol version. Returns undefined for
+ * preforkd's own kid, whose command is not the user's.
  */
 function ofOtherVersion(options: Options): Options | undefined {
   const { serves } = options

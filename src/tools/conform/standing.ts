@@ -1,9 +1,12 @@
-/** The cases for standing orders: commands for the next free slots of a kid that is busy. Only for kids that take them. */
+/**
+ * The cases for standing orders, which reserve the next free slots of a busy kid. Skipped for kids
+ * that do not support them.
+ */
 
 import { type Case, inHand } from './case.js'
 import type { Answered, Trial } from './trial.js'
 
-/** A kid with more slots than this is not filled. */
+/** The cases must fill every slot, so they are skipped for kids with more slots than this. */
 const mostSlots = 64
 
 const takesNone = ({ kid }: Trial) => {
@@ -12,9 +15,10 @@ const takesNone = ({ kid }: Trial) => {
 }
 
 /**
- * Fills the kid, gives it a standing order, and then ends its connections. If the kid accepts before it has a free slot, it
- * breaks the protocol. The order is for `count` connections, and `waiting` connections wait for it; `after` is sent with it.
- * Returns undefined if the kid parks connections and so is never full.
+ * Fills all slots of the kid, sends it a standing order for `count` connections, and then ends its
+ * connections. Accepting before a slot is free is a protocol violation. `waiting` is the number of
+ * connections in the backlog, and the text from `after` is sent in the same write as the order.
+ * Returns undefined if the kid parks its connections and so never fills up.
  */
 async function orderAhead(
   trial: Trial,
@@ -49,7 +53,8 @@ export const standing: readonly Case[] = [
       const order = await orderAhead(trial, { waiting: 1 })
       if (order !== undefined) await trial.finish(order)
       if (order === undefined || trial.kid.slots > 1) return undefined
-      // An order for two lasts: the second connection is accepted when the first has ended.
+      // An order for two stays in effect: the second connection is accepted when the first has
+      // ended.
       const lasting = await orderAhead(trial, { waiting: 2, count: 2 })
       if (lasting !== undefined) await trial.finish(trial.alsoFor(lasting))
       return undefined

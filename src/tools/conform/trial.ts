@@ -1,4 +1,7 @@
-/** The steps that cases are made of. Each trial has one kid, two listeners and some clients. */
+/**
+ * The test harness: one kid, two listeners and their clients, with the steps that the cases are
+ * built from.
+ */
 
 import { formatDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
@@ -9,29 +12,29 @@ import { openListener } from '../../system/sockets/new-listener.js'
 import { Client } from './client.js'
 import { DrivenKid, Failure, howItEnded } from './driven-kid.js'
 
-/** How long, in milliseconds, a kid may take for each step, and what its clients send. */
+/** The timeout of each step in milliseconds, and the request that clients send. */
 export interface Limits {
   readonly ready: number
   readonly accept: number
-  /** For a connection, from its client's last byte to its end. For a kid that must leave, until it has ended. */
+  /** From a client's last byte until its connection ends, or from `leave` until the kid exits. */
   readonly done: number
   readonly send: string
 }
 
-/** An order that was answered, and the clients whose connections it accepted. */
+/** An answered order, and the clients whose connections were accepted for it. */
 export interface Answered {
   readonly seq: number
   readonly clients: readonly Client[]
 }
 
-/** The second listener shows whether a kid uses the listener's number. */
+/** Two listeners, to check that the kid honors the listener number in an order. */
 const listenerCount = 2
-/** How long, in milliseconds, a kid may take to park a connection whose client is silent. */
+/** How long a kid may take to park a connection whose client sends nothing. */
 const parksWithin = 100
-/** How long, in milliseconds, to wait between two attempts to connect to a closed listener. */
+/** Delay between connection attempts while waiting for a listener to close. */
 const tryAgain = 20
 
-/** A listener, and the clients in its backlog. The first is accepted first. */
+/** A listener and the clients in its backlog, oldest first. */
 interface Place {
   readonly listener: Listener
   readonly queue: Client[]
@@ -42,11 +45,14 @@ export class Trial {
   readonly limits: Limits
   readonly #places: readonly Place[]
   readonly #clients: Client[] = []
-  /** Whether this process still holds the listeners too. */
+  /** Whether this process still has its own copies of the listeners open. */
   #open = true
   #nextSeq = 1
 
-  /** Opens listeners on loopback and starts a kid with this number. Throws ListenError, SystemError. */
+  /**
+   * Opens listeners on loopback and spawns a kid with this number. Throws ListenError or
+   * SystemError.
+   */
   static async begin(options: Options, number: number, limits: Limits): Promise<Trial> {
     const listeners: Listener[] = []
     try {
@@ -67,7 +73,7 @@ export class Trial {
     this.#places = listeners.map((listener) => ({ listener, queue: [] }))
   }
 
-  /** Settles once the kid is up. */
+  /** Resolves once the kid is up. */
   async ready(): Promise<void> {
     const look = () => (this.kid.slots > 0 ? true : undefined)
     const hint =
@@ -75,7 +81,7 @@ export class Trial {
     await this.kid.until(look, this.limits.ready, '"idle SLOTS"', { hint })
   }
 
-  /** Settles once one more connection waits at listener `number`. */
+  /** Connects a new client to listener `number`, and resolves once it is in the backlog. */
   async connect(number = 0): Promise<Client> {
     const { listener, queue } = this.#place(number)
     const least = listener.depthKnown ? waiting(listener) + 1 : 1
@@ -86,15 +92,16 @@ export class Trial {
     return client
   }
 
-  /** Returns a new number for an order. */
+  /** Returns the next sequence number for an order. */
   newSeq(): number {
     return this.#nextSeq++
   }
 
   /**
-   * Gives an order and waits for the answer. The answer must match the number of connections that have left the backlog,
-   * and must be at least one if any waited. `tell` writes the line of the order. For a `standing` order it also ends a
-   * connection, because the kid answers only when a slot is free.
+   * Sends an order and waits for the reply. The reply must match the number of connections that
+   * have left the backlog, and be at least `minAccepted` if any were waiting. `sendLine` writes the
+   * command. For a `standing` order it must also end a connection, because the kid replies only
+   * when a slot is free.
    */
   async order(
     { count = 1, number = 0, seq = this.newSeq(), least = 1, standing = false } = {},
@@ -129,31 +136,35 @@ export class Trial {
     return { seq, clients: queue.splice(0, answer.count) }
   }
 
-  /** The same order with one client more. The kid accepts it later, because the order lasts. */
+  /**
+   * Adds the next waiting client to a standing order, which stays in effect until the kid accepts
+   * it.
+   */
   alsoFor({ seq, clients }: Answered): Answered {
     return { seq, clients: [...clients, ...this.#place(0).queue.splice(0, 1)] }
   }
 
   /**
-   * Lets the clients of an order send everything they have to send. Settles when they are served and the kid has said so.
+   * Makes the clients of an order send their requests. Resolves when they have been served and the
+   * kid has reported them as done.
    */
   async finish({ seq, clients }: Answered): Promise<void> {
     for (const client of clients) client.say(this.limits.send)
     const closed = () => (clients.every((client) => client.closed) ? true : undefined)
     const expected = `the connection to be closed after its client had sent ${JSON.stringify(this.limits.send)} and closed its side`
     const hint = '; if it expects other input from a client, specify that with --send'
-    // The kid's end may be noticed before that of its last connection.
+    // The kid's exit may be noticed before the close of its last connection.
     await this.kid.until(closed, this.limits.done, expected, { mayEnd: true, hint })
     await this.untilDone({ seq, clients })
   }
 
-  /** Settles when the kid has reported the connections of an order as done. */
+  /** Resolves when the kid has reported the connections of an order as done. */
   async untilDone({ seq, clients }: Answered): Promise<void> {
     const look = () => (this.kid.ended.all(seq, clients.length) ? true : undefined)
     await this.kid.until(look, this.limits.done, `"done ${seq} ${clients.length}"`)
   }
 
-  /** Whether the kid parks connections with silent clients. Gives it a moment to say so. */
+  /** Whether the kid parks connections whose clients send nothing. Waits up to `parkTimeoutMs`. */
   async parks(): Promise<boolean> {
     const until = performance.now() + parksWithin
     const look = () => {
@@ -163,13 +174,16 @@ export class Trial {
     return this.kid.until(look, this.limits.accept + parksWithin, 'it to keep running')
   }
 
-  /** Serves one connection from beginning to end. */
+  /** Runs one connection through the whole cycle: connect, order, request and close. */
   async serve(order: { number?: number; seq?: number } = {}): Promise<void> {
     await this.connect(order.number)
     await this.finish(await this.order(order))
   }
 
-  /** Waits until the kid has left by itself and has finished its connections. Returns how it ended. */
+  /**
+   * Waits for the kid to exit, checks that it finished its connections, and returns its exit
+   * status.
+   */
   async untilGone(limit = this.limits.done): Promise<KidEnd> {
     const end = await this.kid.until(() => this.kid.end, limit, 'the kid to exit')
     if (this.kid.held > 0) {
@@ -180,14 +194,17 @@ export class Trial {
     return end
   }
 
-  /** Closes this process's copies of the listeners. From now on only the kid can listen. */
+  /** Closes this process's copies of the listeners, so that only the kid keeps them open. */
   closeListeners(): void {
     if (!this.#open) return
     this.#open = false
     for (const { listener } of this.#places) closeListener(listener)
   }
 
-  /** Settles when no process listens any more. `when` says until when that is expected. Call `closeListeners` first. */
+  /**
+   * Resolves when connecting fails with ECONNREFUSED. `when` describes the expected moment for the
+   * error message. Call `closeListeners` first.
+   */
   async untilRefused(when: string): Promise<void> {
     const limit = performance.now() + this.limits.done
     for (const { listener } of this.#places) {
@@ -205,7 +222,10 @@ export class Trial {
     }
   }
 
-  /** Throws Failure if the kid has made a listener blocking. That would affect the parent and all other kids. */
+  /**
+   * Throws ConformanceFailure if the kid has cleared O_NONBLOCK on a listener. The flag is shared
+   * with the parent and all other kids.
+   */
   checkListeners(): void {
     if (this.#places.some(({ listener }) => !isNonBlocking(listener.fd))) {
       throw new Failure(
@@ -214,14 +234,14 @@ export class Trial {
     }
   }
 
-  /** Ends everything. Settles when nothing is left. */
+  /** Closes all clients and listeners, kills the kid, and resolves when it has exited. */
   async dispose(): Promise<void> {
     for (const client of this.#clients) client.drop()
     this.closeListeners()
     await this.kid.dispose()
   }
 
-  /** Throws Failure if a client was served before the kid said that it had accepted the connection. */
+  /** Throws ConformanceFailure if a client got a response before the kid reported its accept. */
   #notYetServed(expected: string): void {
     for (const { queue } of this.#places) {
       if (queue.some(({ received }) => received > 0)) {
@@ -232,7 +252,7 @@ export class Trial {
 
   #newClient(listener: Listener): Client {
     const client = new Client(listener.address, () => {
-      // What the kid said before it served is already in the pipe.
+      // Status lines that the kid wrote before it responded are already in the pipe.
       this.kid.readDry()
       this.kid.changed()
     })
