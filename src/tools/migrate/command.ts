@@ -1,4 +1,4 @@
-/** `preforkd migrate`: prints the configuration that is made of a file of pm2. */
+/** `preforkd migrate`: prints a preforkd configuration generated from a pm2 ecosystem file. */
 
 import { exitCodes } from '../../errors.js'
 import type { Migration } from './flags.js'

@@ -1,13 +1,13 @@
-/** Writes the configuration file for the apps of pm2. */
+/** Generates the source of a preforkd configuration file from migrated pm2 apps. */
 
 import { basename } from 'node:path'
 import type { Setting } from './fields.js'
 import type { Migrated } from './translate.js'
 
-/** The longest line, as far as values can be broken. */
+/** Arrays and objects that would make a line longer than this are split over several lines. */
 const width = 80
 
-/** Returns the text of `preforkd.config.mjs`. */
+/** Returns the source of `preforkd.config.mjs`. */
 export function configurationOf(
   apps: readonly Migrated[],
   { file, deploys }: { file: string; deploys: boolean },
@@ -34,7 +34,7 @@ export function configurationOf(
   return `${lines.join('\n')}\n`
 }
 
-/** On one line, whatever the texts of pm2 contain. */
+/** Formats a one-line comment, collapsing any line breaks in values from pm2. */
 function comment(text: string): string {
   return `// ${text.replaceAll(/\s+/g, ' ')}`
 }
@@ -53,7 +53,10 @@ function codeOf({ option, value, code }: Setting, indent: string): string {
   return literal(value, `\n${indent}  `, `,\n${indent}`)
 }
 
-/** A value as it is written in a program. `between` stands before each part of a list or an object, and `after` at its end. */
+/**
+ * Formats a value as a JavaScript literal. `separator` precedes each element of an array or object,
+ * and `suffix` follows the last.
+ */
 function literal(value: unknown, between: string, after: string): string {
   if (typeof value === 'string') {
     const json = JSON.stringify(value)

@@ -1,4 +1,4 @@
-/** Reads the file in which pm2 finds its apps. Used by `preforkd migrate`. */
+/** Loads a pm2 ecosystem file for `preforkd migrate`. */
 
 import { readFileSync } from 'node:fs'
 import { basename, extname, resolve } from 'node:path'
@@ -7,23 +7,26 @@ import { runInNewContext } from 'node:vm'
 import { firstLine, UsageError } from '../../errors.js'
 import { whyUnreadable } from '../../system/files/unreadable.js'
 
-/** An app as pm2 knows it. Each field may have any value. */
+/** A pm2 app definition. Its fields are not validated. */
 export type Pm2App = Readonly<Record<string, unknown>>
 
 export interface Ecosystem {
   /** The absolute path of the file. */
   readonly file: string
   readonly apps: readonly Pm2App[]
-  /** The environment variables that the file has asked for. */
+  /** The environment variables that the file read while it was loaded. */
   readonly asked: ReadonlySet<string>
-  /** Whether the file also says how to deploy. */
+  /** Whether the file has a `deploy` section. */
   readonly deploys: boolean
 }
 
-/** How long, in milliseconds, a file of JSON may compute. */
+/** Time limit for evaluating a JSON file as JavaScript. */
 const patience = 1_000
 
-/** Runs or parses the file. @throws UsageError, one sentence that names it */
+/**
+ * Imports or parses the file.
+ * @throws UsageError with a one-sentence message that names the file
+ */
 export async function readEcosystem(path: string): Promise<Ecosystem> {
   const file = resolve(path)
   const asked = new Set<string>()
@@ -59,7 +62,10 @@ async function load(file: string, asked: Set<string>): Promise<object> {
   throw new UsageError(`${file} must export an object or a list of apps, as for pm2`)
 }
 
-/** pm2 also allows comments and what else JavaScript has. */
+/**
+ * Evaluates the file as JavaScript, because pm2 allows comments and other JavaScript syntax in
+ * JSON.
+ */
 function readJson(file: string): unknown {
   return runInNewContext(`(${readFileSync(file, 'utf8')}\n)`, {}, { timeout: patience })
 }
@@ -73,7 +79,8 @@ async function run(file: string, asked: Set<string>): Promise<unknown> {
       return Reflect.get(target, name)
     },
   })
-  // What the file prints, as dotenv does, must not get into the configuration.
+  // Redirect the file's own output (from dotenv, for example) to stderr, to keep it out of the
+  // generated configuration.
   console.log = console.info = console.error
   try {
     const module = await import(pathToFileURL(file).href)

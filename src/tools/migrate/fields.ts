@@ -1,20 +1,20 @@
-/** What becomes of each field of a pm2 app: an option with the same meaning, or a note. */
+/** Maps each field of a pm2 app to an equivalent preforkd option, or to an explanatory note. */
 
 import { availableParallelism, homedir } from 'node:os'
 import { formatDuration } from '../../options/durations.js'
 import type { OptionName } from '../../options/registry.js'
 
-/** The value of an option, and how to write it if that is not the value itself. */
+/** An option and its value. `code` is source text to emit instead of the literal value. */
 export interface Setting {
   readonly option: OptionName
   readonly value: unknown
   readonly code?: string
 }
 
-/** An option, or a note in words. */
+/** The translation of a pm2 field: an option, or the text of a note. */
 export type Outcome = Setting | string
 
-/** Other names of pm2 for its fields. */
+/** Maps pm2's alternative field names to the canonical ones. */
 const aliases: Readonly<Record<string, string>> = {
   exec: 'script',
   exec_interpreter: 'interpreter',
@@ -25,7 +25,7 @@ const aliases: Readonly<Record<string, string>> = {
   user: 'uid',
 }
 
-/** The fields of an app by their usual names, without those that are off. */
+/** Returns an app's fields under their canonical names, without those that are unset or false. */
 export function fieldsOf(app: Readonly<Record<string, unknown>>): Map<string, unknown> {
   const given = Object.entries(app).filter(
     ([name, value]) =>
@@ -34,14 +34,14 @@ export function fieldsOf(app: Readonly<Record<string, unknown>>): Map<string, un
   return new Map(given.map(([name, value]) => [aliases[name] ?? name, value]))
 }
 
-/** The variable in which pm2 and preforkd number the processes, unless pm2 is given another. */
+/** The environment variable that holds the instance number, in preforkd and by default in pm2. */
 export const instanceName = 'NODE_APP_INSTANCE'
 
 const replaced = 'a kid that exits is restarted, with exponential backoff'
 const oneLog = 'the log is JSON, with a timestamp in each line'
 const notNeeded = 'not needed here'
 
-/** Fields that are no options. */
+/** Notes for the pm2 fields that have no equivalent option. */
 const notes: Readonly<Record<string, string>> = {
   ...{ autorestart: replaced, max_restarts: replaced, min_uptime: replaced },
   ...{ restart_delay: replaced, exp_backoff_restart_delay: replaced },
@@ -71,12 +71,15 @@ const options: Readonly<Record<string, (value: unknown) => Outcome>> = {
   cron_restart: (value) => `add this to your crontab: ${value} preforkd ctl --name NAME reload`,
 }
 
-/** What becomes of a field; an empty text if there is nothing to say. */
+/** Translates one field. An empty string means that it needs neither an option nor a note. */
 export function outcomeOf(field: string, value: unknown): Outcome {
   return options[field]?.(value) ?? notes[field] ?? 'no equivalent'
 }
 
-/** pm2 counts from the cores: `max` or 0 is one for each, and -1 leaves one free. */
+/**
+ * Translates `instances`, which pm2 counts from the number of CPUs: `max` or 0 is one per CPU, and
+ * -1 leaves one CPU free.
+ */
 function kidsOf(given: unknown): Setting {
   const number = given === 'max' ? 0 : Number(given)
   const cores = availableParallelism()
@@ -87,20 +90,20 @@ function kidsOf(given: unknown): Setting {
   return { option, value: Math.max(1, cores + number), code }
 }
 
-/** Milliseconds, or a number with a unit that is the same here. */
+/** Converts a number of milliseconds to a duration. Values with a unit are passed through. */
 function durationOf(given: unknown): unknown {
   const number = typeof given === 'string' && given.trim() !== '' ? Number(given) : given
   return Number.isInteger(number) && Number(number) > 0 ? formatDuration(number as number) : given
 }
 
-/** The units of pm2 are binary. */
+/** Converts a pm2 size, in which K, M and G are binary units. */
 function sizeOf(given: unknown): unknown {
   const [, number, unit] = /^(\d+)([KMG])B?$/i.exec(String(given)) ?? []
   if (unit !== undefined) return `${number}${unit.toUpperCase()}iB`
   return /^\d+$/.test(String(given)) ? Number(given) : given
 }
 
-/** pm2 knows the home directory as `~`. */
+/** Expands a leading `~` to the home directory, as pm2 does. */
 export function pathOf(given: unknown): unknown {
   return typeof given === 'string' ? given.replace(/^~(?=\/|$)/, homedir()) : given
 }

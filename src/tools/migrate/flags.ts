@@ -1,13 +1,13 @@
-/** The flags of `preforkd migrate`, for commander. */
+/** Defines the flags of `preforkd migrate` for commander. */
 
 import { Command } from 'commander'
 import { UsageError } from '../../errors.js'
 import type { Subcommand } from '../../subcommand.js'
 import type { MigrateFlags } from './migrate.js'
 
-/** What was asked for. */
+/** The parsed command line. */
 export interface Migration extends MigrateFlags {
-  /** The file of pm2. */
+  /** The path of the pm2 ecosystem file. */
   readonly file: string
 }
 
@@ -18,7 +18,7 @@ export const migrate: Subcommand = {
   ],
 }
 
-/** Makes the subcommand. `onAsked` gets what was asked for. */
+/** Creates the subcommand. `onRequest` receives the parsed command line. */
 function migrateCommand(onAsked: (migration: Migration) => void): Command {
   return new Command('migrate')
     .description('Convert a pm2 ecosystem.config.js, and print the preforkd configuration.')

@@ -1,4 +1,4 @@
-/** `preforkd migrate`: makes a configuration of the file in which pm2 finds its apps. */
+/** `preforkd migrate`: converts a pm2 ecosystem file to a preforkd configuration. */
 
 import { dirname } from 'node:path'
 import { UsageError } from '../../errors.js'
@@ -7,13 +7,16 @@ import { readEcosystem } from './ecosystem.js'
 import { translate } from './translate.js'
 
 export interface MigrateFlags {
-  /** Takes over the variables of `env_NAME` too. */
+  /** Also include the variables of `env_NAME`. */
   readonly env?: string
-  /** The name of the only app to take. */
+  /** Migrate only the app with this name. */
   readonly only?: string
 }
 
-/** Returns the text of the configuration file. @throws UsageError if the file has no app that preforkd can run */
+/**
+ * Returns the source of the configuration file.
+ * @throws UsageError if preforkd can run none of the apps
+ */
 export async function migrate(path: string, { env, only }: MigrateFlags): Promise<string> {
   const { file, apps, asked, deploys } = await readEcosystem(path)
   const place = { directory: dirname(file), environment: env, asked }

@@ -1,4 +1,7 @@
-/** Finds the program of Node.js that an app of pm2 runs. pm2 also starts npm, shells and programs in other languages. */
+/**
+ * Resolves the command of a pm2 app to a Node.js entry script. pm2 can also run npm, shell scripts
+ * and programs in other languages.
+ */
 
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
@@ -8,36 +11,39 @@ export interface NodeProgram {
   readonly path: string
   readonly args: readonly string[]
   readonly nodeArgs: readonly string[]
-  /** Variables that were set on its command line. */
+  /** Environment variables that were assigned on the command line. */
   readonly env: Readonly<Record<string, string>>
 }
 
-/** Programs that only make Node.js understand another language, and the flags that do the same. */
+/** Wrappers that only register a transpiler, and the equivalent Node.js flags. */
 const loaders: Readonly<Record<string, readonly string[]>> = {
   tsx: ['--import', 'tsx'],
   'ts-node': ['--require', 'ts-node/register'],
   'babel-node': ['--require', '@babel/register'],
 }
 
-/** Programs that pm2 often runs, and that are no JavaScript. */
+/** Interpreters other than Node.js that are common in pm2 apps. */
 const others = /^(python|ruby|perl|php|java|bash|sh|bun|deno|dotnet)[\d.]*$/
 
-/** Flags of Node.js whose value is the next word. */
+/** Node.js flags that take the next argument as their value. */
 const withValue = /^(-r|--require|--import|--loader|--experimental-loader|-C|--conditions)$/
 
-/** A line with one of these needs a shell. */
+/** A command with one of these characters needs a shell. */
 const shellSigns = /[&|;<>$`()*]/
 
-/** Scripts of npm may run other scripts, but not for ever. */
+/** npm scripts can call other scripts, so limit the recursion. */
 const deepest = 5
 
-/** Splits a line into words, as pm2 does with the arguments of an app. */
+/** Splits a command line into arguments, as pm2 does. */
 export function wordsOf(line: string): string[] {
   const words = line.match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? []
   return words.map((word) => word.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2'))
 }
 
-/** Returns the program behind a command that runs in a directory, or a sentence that says why there is none. */
+/**
+ * Resolves a command, run in `cwd`, to a Node.js program. Returns the reason as a string if it is
+ * not one.
+ */
 export function programOf(words: readonly string[], from: string, depth = 0): NodeProgram | string {
   const [first = '', ...rest] = words
   const name = basename(first)
@@ -75,7 +81,10 @@ function byNode(words: readonly string[], from: string): NodeProgram | string {
   return { path: found(resolve(from, file)), args, nodeArgs: words.slice(0, at), env: {} }
 }
 
-/** Node.js also finds `dist/main` if the file is `dist/main.js`, as in a script of NestJS. It may not be built yet. */
+/**
+ * Resolves `dist/main` to `dist/main.js` as Node.js does, which NestJS scripts rely on. The file
+ * may not be built yet.
+ */
 function found(path: string): string {
   if (extname(path) !== '' || statSync(path, { throwIfNoEntry: false })?.isFile()) return path
   return existsSync(join(path, 'index.js')) ? join(path, 'index.js') : `${path}.js`
@@ -83,7 +92,7 @@ function found(path: string): string {
 
 function inFile(file: string, args: readonly string[], from: string): NodeProgram | string {
   const path = resolve(from, file)
-  // A command of a package is often a script for the shell, which then starts Node.js.
+  // A package's bin entry is often a shell shim that starts Node.js.
   const isCommand = !existsSync(path) || basename(dirname(path)) === '.bin'
   const program = (isCommand ? commandOf(basename(file), from) : undefined) ?? path
   if (!isOfNode(program, file.includes('/'))) return notOfNode(file)
@@ -94,7 +103,7 @@ function notOfNode(file: string): string {
   return `${file} is not a Node.js script`
 }
 
-/** The file behind a command of an installed package that has the same name, such as `next`. */
+/** The script behind the bin entry of an installed package of the same name, such as `next`. */
 function commandOf(name: string, from: string): string | undefined {
   const directory = join(from, 'node_modules', name)
   const { bin } = packageIn(directory)
@@ -119,8 +128,9 @@ function packageIn(directory: string): Pack {
 }
 
 /**
- * By its name, or by its first bytes: pm2 too takes a text without an ending for JavaScript. If there is no such file yet, the
- * answer is `unread`.
+ * Whether a file is a Node.js script, judged by its extension or its first bytes. Like pm2, it
+ * treats a text file without an extension as JavaScript. Returns `ifMissing` if the file does not
+ * exist yet.
  */
 function isOfNode(path: string, unread: boolean): boolean {
   if (/\.[cm]?[jt]s$/.test(path)) return true
@@ -130,7 +140,7 @@ function isOfNode(path: string, unread: boolean): boolean {
   return !head.includes('\0') && (!head.startsWith('#!') || /^#!.*\bnode\b/.test(head))
 }
 
-/** The first bytes of a file; undefined if there is none, as before a build. */
+/** The first bytes of a file; undefined if it cannot be read, for example before a build. */
 function headOf(path: string): string | undefined {
   try {
     const fd = openSync(path, 'r')

@@ -1,4 +1,7 @@
-/** Collects what becomes of an app of pm2: options, each checked, and notes on the rest. */
+/**
+ * Collects the translation of one pm2 app: validated options, and notes on the fields that have no
+ * equivalent.
+ */
 
 import { reasonOf, UsageError } from '../../errors.js'
 import { checkOption } from '../../options/parse.js'
@@ -8,14 +11,14 @@ import type { Outcome, Setting } from './fields.js'
 export class Sheet {
   readonly name: string
   readonly settings: Setting[] = []
-  /** The fields of pm2 that are no options, by what there is to say of them. */
+  /** Maps the text of each note to the pm2 fields that it applies to. */
   readonly notes = new Map<string, string[]>()
 
   constructor(name: string) {
     this.name = name
   }
 
-  /** Takes over a field. A value that the option cannot have becomes a note. */
+  /** Adds the translation of a field. A value that is invalid for the option becomes a note. */
   add(outcome: Outcome, field: string): void {
     if (typeof outcome === 'string') {
       this.note(outcome.replace('NAME', this.name), field)
@@ -34,7 +37,7 @@ export class Sheet {
     this.add({ option, value }, field)
   }
 
-  /** Says something of a field. An empty text says nothing. */
+  /** Adds a note about a field, unless the text is empty. */
   note(text: string, field: string): void {
     if (text !== '') this.notes.set(text, [...(this.notes.get(text) ?? []), field])
   }

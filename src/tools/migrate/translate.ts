@@ -1,4 +1,7 @@
-/** Turns an app of pm2 into options of preforkd, each checked, and notes on the rest. */
+/**
+ * Translates a pm2 app into validated preforkd options, with notes on the fields that have no
+ * equivalent.
+ */
 
 import { existsSync } from 'node:fs'
 import { basename, dirname, extname, isAbsolute, relative, resolve } from 'node:path'
@@ -8,35 +11,38 @@ import { fieldsOf, instanceName, outcomeOf, pathOf, type Setting } from './field
 import { type NodeProgram, programOf, wordsOf } from './program.js'
 import { Sheet } from './sheet.js'
 
-/** A server, or why preforkd cannot run the app. */
+/** The settings of a migrated app, or the reason why preforkd cannot run it. */
 export interface Migrated {
   readonly name: string
   readonly settings: readonly Setting[]
-  /** The fields of pm2 that are no options, by what there is to say of them. */
+  /** Maps the text of each note to the pm2 fields that it applies to. */
   readonly notes: ReadonlyMap<string, readonly string[]>
   readonly leftOut?: string
 }
 
 export interface Place {
-  /** The directory of the file. Paths are written as seen from there. */
+  /** The directory of the ecosystem file. Generated paths are relative to it. */
   readonly directory: string
-  /** The environment that was named with `--env`. */
+  /** The value of `--env`. */
   readonly environment: string | undefined
-  /** The variables that the file took from its own environment. */
+  /** The environment variables that the ecosystem file read while it was loaded. */
   readonly asked: ReadonlySet<string>
 }
 
-/** Fields that are read together. */
+/** Fields that this file handles in combination, instead of one by one in fields.ts. */
 const together = new Set([
   ...['name', 'script', 'args', 'interpreter', 'node_args', 'source_map_support', 'cwd', 'port'],
   ...['env', 'out_file', 'error_file', 'log_file'],
 ])
 
-/** What people call apps that work on queues or by timers. pm2 does not know whether an app listens. */
+/**
+ * Typical names of apps that process background jobs. pm2 does not record whether an app listens,
+ * so guess from its name.
+ */
 const withoutClients = ['worker', 'queue', 'consumer', 'cron', 'scheduler', 'bot', 'job']
 const isWithout = new RegExp(`(^|[^a-z])(${withoutClients.join('|')})s?([^a-z]|$)`, 'i')
 
-/** The fields of an app by their usual names. */
+/** An app's fields under their canonical names. */
 type Fields = ReadonlyMap<string, unknown>
 
 export function translate(app: Pm2App, place: Place): Migrated {
@@ -95,14 +101,14 @@ function addNodeArgs(
     given = []
   }
   if (fields.has('source_map_support')) given.push('--enable-source-maps')
-  // Modules to load are seen from the directory of the program.
+  // Relative module paths are relative to the app's cwd.
   const words = [...given, ...program.nodeArgs].map((word) =>
     /^\.\.?\//.test(word) ? place(word) : word,
   )
   if (words.length > 0) sheet.set('nodeArgs', words, 'node_args')
 }
 
-/** pm2 writes up to three files, and preforkd one. */
+/** pm2 writes up to three log files, but preforkd only one. */
 function addLog(sheet: Sheet, fields: Fields, cwd: string, place: Place): void {
   const given = ['log_file', 'out_file', 'error_file'].filter((field) => fields.has(field))
   const isFile = (field: string) => !/^(true|NULL|\/dev\/null)$/.test(String(fields.get(field)))
@@ -133,14 +139,17 @@ function addVariables(sheet: Sheet, fields: Fields, program: NodeProgram, place:
   }
 }
 
-/** pm2 takes the name of the script. Ours are short, and of ASCII. */
+/**
+ * Like pm2, defaults to the name of the script. preforkd's names are ASCII and at most 32
+ * characters long.
+ */
 function nameOf(fields: Fields): string {
   const script = String(fields.get('script'))
   const name = String(fields.get('name') ?? basename(script, extname(script)))
   return name.replaceAll(/[^!-~]+/g, '-').slice(0, 32)
 }
 
-/** The program, or why preforkd cannot serve it. */
+/** Returns the app's Node.js program, or the reason why preforkd cannot run it. */
 function programIn(fields: Fields, cwd: string): NodeProgram | string {
   if (fields.get('autorestart') === false && fields.has('cron_restart')) {
     return `it is a scheduled job, so add it to your crontab: ${fields.get('cron_restart')}`
@@ -151,7 +160,7 @@ function programIn(fields: Fields, cwd: string): NodeProgram | string {
   }
   const interpreter = String(fields.get('interpreter') ?? 'node')
   const before = /^(none|(.*\/)?node(@.*)?)$/.test(interpreter) ? [] : [interpreter]
-  // pm2 gives a script with arguments in it to a shell.
+  // pm2 runs a `script` that contains arguments through a shell, so split it.
   const program = programOf([...before, ...wordsOf(script), ...listOf(fields.get('args'))], cwd)
   return typeof program === 'string' ? `${program}, so run it with systemd` : program
 }
@@ -161,14 +170,17 @@ function listOf(given: unknown): string[] {
   return given === undefined ? [] : wordsOf(String(given))
 }
 
-/** A path as seen from the file, if it is below it. */
+/** Makes a path relative to the ecosystem file's directory, if it is inside that directory. */
 function written(path: string, { directory }: Place): string {
   const from = relative(directory, path)
   if (from === '') return '.'
   return from.startsWith('..') || isAbsolute(from) ? path : `./${from}`
 }
 
-/** The variables to write, and the names of those that the file has only passed on: they may be secret. */
+/**
+ * Returns the variables to write, and the names of those that the file only copied from its
+ * environment. Those are not written, because they may be secrets.
+ */
 function variablesOf(
   fields: Fields,
   program: NodeProgram,
@@ -178,7 +190,7 @@ function variablesOf(
   const all: Record<string, unknown> = {
     ...objectOf(fields.get('env')),
     ...(port === undefined ? {} : { PORT: port }),
-    // Whoever gives it another name has a package that must not find this one.
+    // Users rename instance_var because some package must not see NODE_APP_INSTANCE, so clear it.
     ...((fields.get('instance_var') ?? instanceName) !== instanceName && { [instanceName]: '' }),
     ...objectOf(fields.get(`env_${environment}`)),
     ...program.env,
