@@ -1,4 +1,7 @@
-/** What our own kids need for TLS. The parent writes it to a pipe of the kid, since others can read an environment. */
+/**
+ * The TLS material that kids need. The parent sends it over a pipe, because other processes can
+ * read an environment.
+ */
 
 import type { TicketSecret } from './ticket-secret.js'
 
@@ -8,11 +11,11 @@ export interface Certificate {
   readonly key: string
 }
 
-/** A kid gets it as JSON. */
+/** Sent to each kid as JSON. */
 export interface Certificates {
-  /** At least one. A client that asks for an unknown name gets the first. */
+  /** The server's certificates, at least one. The first is the default for unknown SNI names. */
   readonly own: readonly Certificate[]
-  /** Those that sign the certificates of clients, in PEM. */
+  /** The CAs for client certificates, in PEM. */
   readonly ca?: string | undefined
   readonly tickets: TicketSecret
 }

@@ -1,4 +1,7 @@
-/** TLS in a kid: its handler gets the decrypted connections of listeners with `?tls`, and those of others as they are. */
+/**
+ * Terminates TLS in a kid for listeners with `?tls`. Connections of other listeners pass through
+ * unchanged.
+ */
 
 import { closeSync, readFileSync } from 'node:fs'
 import type { KidFeature } from '../../kid/life/feature.js'
@@ -10,7 +13,7 @@ import { makeTlsServers } from './kid/server.js'
 export function attach({ inheritance }: OwnKid): KidFeature {
   const { settings } = inheritance
   const fd = settings.certificatesFd as number
-  // Now, before any code of the user runs.
+  // Read the keys and close the pipe before any user code runs.
   const certificates = JSON.parse(readFileSync(fd, 'latin1')) as Certificates
   closeSync(fd)
   return {

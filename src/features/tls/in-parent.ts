@@ -1,4 +1,4 @@
-/** Encrypts connections (TLS). The parent reads the certificates, and gives them to kids. */
+/** TLS termination. The parent reads the certificates and passes them to kids. */
 
 import { Socket } from 'node:net'
 import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
@@ -23,11 +23,14 @@ function forKid({ options, listeners }: WantedKid): KidPart | undefined {
   }
 }
 
-/** Returns a descriptor from which a text can be read, then its end. @throws SystemError if there are no descriptors */
+/**
+ * Returns a descriptor that yields `text` and then EOF.
+ * @throws SystemError if no descriptors are left
+ */
 function given(text: string): number {
   const [ours, theirs] = openSocketPair()
   const socket = new Socket({ fd: ours })
-  // The kid has died before it has read everything. Its end says why.
+  // The kid died before reading everything. That is reported when it is reaped.
   socket.on('error', () => {})
   socket.end(text, 'latin1', () => socket.destroy())
   return theirs

@@ -1,4 +1,4 @@
-/** Options for TLS, which kids speak at the addresses with `?tls` in `listen`. */
+/** Options for TLS, which applies to the addresses with `?tls` in `listen`. */
 
 import { choice, duration, path, paths, show } from '../../options/kinds.js'
 import { writeListenAddress } from '../../options/listen-address.js'
@@ -102,7 +102,7 @@ addOptions(tlsRows, 'trustedProxies', [
 
 declare module '../../protocol/kid-settings.js' {
   interface KidSettings {
-    /** The numbers of the listeners whose clients speak TLS. If set, the kid has a pipe with the certificates. */
+    /** The numbers of the TLS listeners. If set, the kid has a pipe with the certificates. */
     readonly tlsListeners?: readonly number[] | undefined
     readonly certificatesFd?: number
   }

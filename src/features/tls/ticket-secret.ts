@@ -1,28 +1,32 @@
-/** The secret behind session tickets, with which a client resumes TLS at any kid. Parent and kids derive it, hour by hour. */
+/**
+ * The secret behind TLS session tickets, which lets a client resume at any kid. Parent and kids
+ * each derive a new one every hour.
+ */
 
 import { createHash, hkdfSync, randomBytes } from 'node:crypto'
 
-/** How long the tickets of one key are good, in milliseconds. */
+/** How long one ticket key is in use. */
 export const ticketHour = 3_600_000
 
-/** How many bytes Node.js takes as the key of tickets: a name, a key to sign and one to encrypt. */
+/** The size of Node's ticket keys: a name, an HMAC key and an encryption key. */
 const keyBytes = 48
 
-/** The secret of one hour, counted from 1970. */
+/** The secret for one hour, counted from the Unix epoch. */
 export interface TicketSecret {
   readonly hour: number
   /** In base64. */
   readonly secret: string
 }
 
-/** A new secret. */
+/** Generates a random secret for the current hour. */
 export function makeSecret(now: number): TicketSecret {
   return { hour: Math.floor(now / ticketHour), secret: randomBytes(32).toString('base64') }
 }
 
 /**
- * The secret of the hour of `now`. Each is a hash of the one before, so that all kids find the same without a word of the
- * parent, and nobody finds an earlier one. If the clock was set back, the secret stays as it is.
+ * Advances a secret to the hour of `now`. Each secret is the hash of the previous one, so all kids
+ * agree without asking the parent, and earlier secrets cannot be recovered. If the clock was set
+ * back, the secret is unchanged.
  */
 export function secretAt(before: TicketSecret, now: number): TicketSecret {
   let { hour, secret } = before
@@ -32,7 +36,10 @@ export function secretAt(before: TicketSecret, now: number): TicketSecret {
   return { hour, secret }
 }
 
-/** The key for the tickets of this hour. Tickets are good only among servers with the same `purpose`. */
+/**
+ * Derives the ticket key from a secret. Tickets are valid only among servers with the same
+ * `purpose`.
+ */
 export function ticketKey({ secret }: TicketSecret, purpose: string): Buffer {
   return Buffer.from(hkdfSync('sha256', Buffer.from(secret, 'base64'), purpose, '', keyBytes))
 }

@@ -1,30 +1,33 @@
-/** Finds the name that a client asks for (SNI) in the first bytes that it sends. Pure, and never throws. */
+/** Extracts the SNI name from a TLS ClientHello. Pure, and never throws. */
 
-/** How many bytes are looked at. A client sends less than 2,000, even with keys that are safe from quantum computers. */
+/** A ClientHello is under 2,000 bytes, even with post-quantum keys. */
 export const mostBytes = 16_384
-/** How many records are looked at. One is usual. All are read again with each piece that comes, so many small ones cost time. */
+/**
+ * One record is normal. All are parsed again for each chunk, so many small ones would cost time.
+ */
 const mostRecords = 64
 
-/** The type of a record, its version in two bytes, and the length of its content. */
+/** Record header: type (1 byte), version (2) and length (2). */
 const recordHead = 5
 const handshake = 22
 const longestRecord = 16_384
 
-/** The type of a message, and its length in three bytes. */
+/** Handshake message header: type (1 byte) and length (3). */
 const messageHead = 4
 const clientHello = 1
-/** The version of a ClientHello, and its random bytes. */
+/** Start of a ClientHello: version (2 bytes) and random (32). */
 const helloHead = 34
 
-/** The type of an extension, and its length. */
+/** Extension header: type (2 bytes) and length (2). */
 const extensionHead = 4
 const serverName = 0
-/** The length of the list of names, the type of the only one, and its length. */
+/** Start of server_name: list length (2 bytes), name type (1) and name length (2). */
 const nameHead = 5
 
 /**
- * Returns the name as the client wrote it, or '' if it asks for none. If the result is undefined, call again with all bytes
- * from the beginning and those that have come since. What is no ClientHello has no name: OpenSSL says what is wrong with it.
+ * Returns the SNI name as sent, or '' if there is none. Returns undefined if more data is needed;
+ * then call it again with all bytes received so far. Invalid input yields '', so that OpenSSL
+ * reports the error.
  */
 export function askedName(bytes: Buffer): string | undefined {
   const contents: Buffer[] = []
@@ -36,7 +39,7 @@ export function askedName(bytes: Buffer): string | undefined {
     contents.push(bytes.subarray(at, at + length))
     at += length
   }
-  // Otherwise there are too many records, or the next one is no part of a handshake.
+  // False if there are too many records, or the next one is not a handshake record.
   const mayGoOn = at + recordHead > bytes.length && bytes.length < mostBytes
   const message = Buffer.concat(contents)
   if ((message[0] ?? clientHello) !== clientHello) return ''
@@ -45,12 +48,13 @@ export function askedName(bytes: Buffer): string | undefined {
   return nameIn(message.subarray(messageHead, end))
 }
 
-/** If the rest of the message is missing, what is there counts. */
+/** Tolerates a truncated message. */
 function nameIn(hello: Buffer): string {
   let at = helloHead
-  // The id of a session, the ciphers and the ways to compress: before each stands its length, in so many bytes.
+  // Skip the session id, cipher suites and compression methods, whose length prefixes have these
+  // sizes.
   for (const size of [1, 2, 1]) at += size + numberAt(hello, at, size)
-  // The length of all extensions.
+  // Skip the total length of the extensions.
   at += 2
   while (at < hello.length) {
     const start = at + extensionHead
@@ -62,7 +66,7 @@ function nameIn(hello: Buffer): string {
   return ''
 }
 
-/** The number in `size` bytes. A byte that is missing counts as 0. */
+/** Reads a big-endian integer of `size` bytes. Missing bytes count as 0. */
 function numberAt(bytes: Buffer, at: number, size: number): number {
   let number = 0
   for (let i = at; i < at + size; i++) number = number * 256 + (bytes[i] ?? 0)

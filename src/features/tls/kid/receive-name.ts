@@ -1,18 +1,22 @@
-/** Reads the name that a client asks for, before TLS with it begins. Used by kids with certificates for different names. */
+/**
+ * Reads a client's SNI name before the TLS handshake starts. Used when a kid has certificates for
+ * different names.
+ */
 
 import { peek } from '../../../system/descriptors.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { askedName, mostBytes } from './client-hello.js'
 
-/** What one client after another has sent, while it is looked at. */
+/** Shared by all connections. */
 const seen = Buffer.allocUnsafeSlow(mostBytes)
 
 /**
- * Calls `then` with the name, or with '' if the client asks for none. All bytes can be read again, so TLS begins as if nobody
- * had looked. Never calls it if the socket closes before.
+ * Calls `callback` with the SNI name, or with '' if there is none. Leaves all bytes readable for
+ * the handshake. Never calls back if the socket closes first.
  */
 export function receiveName(socket: ConnectionSocket, then: (name: string) => void): void {
-  // Nearly always the name has come with the connection. Then its bytes stay in the kernel, and only OpenSSL reads them.
+  // The ClientHello has nearly always arrived by now. MSG_PEEK leaves it in the kernel for OpenSSL
+  // to read.
   const early = socket.readableLength === 0 ? peek(socket.fd, seen) : 0
   const name = askedName(seen.subarray(0, early))
   if (name !== undefined) {
@@ -28,13 +32,13 @@ export function receiveName(socket: ConnectionSocket, then: (name: string) => vo
     if (name === undefined) return
     socket.off('readable', onReadable)
     socket.unshift(held)
-    // A stream notices in the next tick that its listeners were removed. After that it is as new.
+    // A stream resets its flow state one tick after its `readable` listener is removed.
     process.nextTick(() => {
       socket.off('error', ignore)
       if (!socket.destroyed) then(name)
     })
   }
-  // Whoever waits for the socket hears that it closes.
+  // Errors are ignored here, because the caller listens for `close`.
   socket.on('error', ignore).on('readable', onReadable)
 }
 

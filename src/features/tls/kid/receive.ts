@@ -1,4 +1,4 @@
-/** Speaks TLS with the client of a connection before its handler begins. Used by kids for listeners with `?tls`. */
+/** Performs the TLS handshake before the handler runs, for listeners with `?tls`. */
 
 import type { Server, TLSSocket } from 'node:tls'
 import { slotOf } from '../../../kid/kernel/contract.js'
@@ -8,23 +8,23 @@ import { continueIn, type SecureSocket } from '../../handlers/sockets/secure-soc
 import { receiveName } from './receive-name.js'
 import type { TlsServers } from './server.js'
 
-/** How long, in milliseconds, a client may say nothing after it has come, if idle connections are to end. */
+/** When idle connections must close, a new client still gets this long to send its first byte. */
 const silentFor = 1_000
 
-/** `reason` is what OpenSSL says, without the places in its source. */
+/** `reason` is OpenSSL's message without its source locations. */
 type HandshakeError = NodeJS.ErrnoException & { readonly reason?: string }
 type Outcome = SecureSocket | HandshakeError
 
-/** What the server knows of one handshake: it is `this` for the events. */
+/** The state of one handshake. It is `this` in the server's event listeners. */
 interface Handshake {
   readonly socket: ConnectionSocket
   readonly settle: (outcome: Outcome) => void
 }
 
 /**
- * Makes a handler that gets the sockets that these servers decrypt. It never sees a client that speaks no TLS.
- * - `parks`: a connection gives its slot back until its handler asks for one. So a slow client takes none.
- * - `timeout`: how long a handshake may take altogether, in milliseconds.
+ * Wraps a handler so that it gets decrypted sockets, and only after a successful handshake. With
+ * `parks`, a connection releases its slot until the handler requests one, so slow handshakes hold
+ * none. `timeoutMs` limits the whole handshake.
  */
 export function behindTls(
   { all, serverFor }: TlsServers,
@@ -33,7 +33,7 @@ export function behindTls(
   timeout: number,
 ): Handler {
   const handshakes = new Set<ConnectionSocket>()
-  // There is nothing to choose.
+  // With a single server, the SNI name is not needed.
   const only = all.length === 1 ? all[0] : undefined
   for (const server of all) {
     server.on('secureConnection', function (this: unknown, secure: TLSSocket) {
@@ -47,18 +47,18 @@ export function behindTls(
       secure.destroy()
     })
   }
-  /** Drops the clients that have taken the longest. */
+  /** Drops the oldest handshakes. */
   const makeRoom = (excess: number) => {
     for (const socket of [...handshakes].slice(0, excess)) socket.destroy()
   }
   const dropSilent = () => {
     for (const socket of handshakes) if (socket.bytesRead === 0) socket.destroy()
   }
-  // Who has just come is not idle yet.
+  // Delayed, because a client that has just connected is not idle yet.
   const endSilent = () => void setTimeout(dropSilent, silentFor).unref()
   return async (plain, kid) => {
     const socket = plain as ConnectionSocket
-    // Any client can cause this, so it must not fill the log.
+    // Any client can cause this, so log it at debug level only.
     const tell = (why: string) => kid.log.debug(`no TLS with a client: ${why}`)
     if (socket.destroyed) return tell(hasGone)
     const slot = slotOf(kid)
@@ -68,20 +68,21 @@ export function behindTls(
       slot?.onUnpark(endSilent)
     }
     handshakes.add(socket)
-    // A client that ends its side now can never be ready.
+    // A client that half-closes now can never complete the handshake.
     socket.allowHalfOpen = false
     let limit: NodeJS.Timeout | undefined
     const outcome = await new Promise<Outcome>((settle) => {
-      // Not that of Node.js, which begins again with each byte.
+      // Node's `handshakeTimeout` is not used, because it restarts with every byte.
       limit = setTimeout(() => {
         settle(new Error('the handshake did not finish within handshakeTimeout'))
         slot?.cut()
         socket.destroy()
       }, timeout)
-      // Not each version of Node.js tells of a client that goes at once.
+      // Not every Node.js version emits `tlsClientError` for a client that disconnects at once.
       socket.once('close', () => settle(new Error(hasGone)))
       const begin = (server: Server) => {
-        // The server emits the events of this connection on the object that has got it.
+        // The server emits a connection's events on the object that received it, so use one object
+        // per connection.
         const one: Handshake & Server = Object.assign(Object.create(server), { socket, settle })
         one.emit('connection', socket)
       }

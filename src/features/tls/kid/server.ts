@@ -1,4 +1,4 @@
-/** Makes the servers of Node.js that speak TLS with clients, but do not listen. Made once, when a kid starts. */
+/** Creates the `tls.Server` objects that perform a kid's handshakes. They never listen. */
 
 import { constants, X509Certificate } from 'node:crypto'
 import { createServer, type Server, type TlsOptions } from 'node:tls'
@@ -7,30 +7,34 @@ import type { KidSettings } from '../../../protocol/kid-settings.js'
 import type { Certificate, Certificates } from '../certificates.js'
 import { secretAt, type TicketSecret, ticketHour, ticketKey } from '../ticket-secret.js'
 
-/** For TLS 1.2: only with forward secrecy, and without CBC. It is Mozilla's list `intermediate`, but for DHE. */
+/**
+ * TLS 1.2 ciphers with forward secrecy and without CBC: Mozilla's `intermediate` list, minus DHE.
+ */
 const ciphers = ['AES128-GCM-SHA256', 'AES256-GCM-SHA384', 'CHACHA20-POLY1305']
   .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
   .join(':')
 
-/** Certificates for the same names, each with another kind of key. */
+/** Certificates for the same names, one per key type. */
 interface Group {
   readonly first: X509Certificate
   readonly byKind: Map<string | undefined, Certificate>
 }
 
-/** Each has the certificates for some names, and OpenSSL gives a client one whose key it understands. */
+/**
+ * One server per set of names. OpenSSL picks the certificate whose key type the client supports.
+ */
 export interface TlsServers {
   readonly all: readonly Server[]
-  /** The server for clients that ask for this name; '' if they ask for none. */
+  /** Returns the server for an SNI name, which is '' if the client sent none. */
   readonly serverFor: (name: string) => Server
 }
 
 /**
- * `protocols` are those to agree on by ALPN; undefined if clients may speak what they like. Throws KidError if Node.js takes
- * no such certificate, because its key is too short, for instance.
+ * `protocols` is the ALPN list, or undefined for no ALPN. Throws KidError if Node.js rejects a
+ * certificate, for example because its key is too short.
  *
- * One server with an `SNICallback` would not do. What that returns replaces only one of the server's own certificates, so a
- * client could get one for another name.
+ * A single server with `SNICallback` would not work: the callback replaces only one of the server's
+ * certificates, so a client could get one for another name.
  */
 export function makeTlsServers(
   { own, ca, tickets }: Certificates,
@@ -40,15 +44,15 @@ export function makeTlsServers(
   const { defaultCipherList, defaultCoreCipherList, SSL_OP_NO_RENEGOTIATION } = constants
   const options: TlsOptions = {
     minVersion: 'TLSv1.2',
-    // It costs a client little and the server much.
+    // Renegotiation is cheap for a client and expensive for the server.
     secureOptions: SSL_OP_NO_RENEGOTIATION,
-    // Otherwise a flag of Node.js (--tls-cipher-list) says which.
+    // Do not override `--tls-cipher-list`.
     ...(defaultCipherList === defaultCoreCipherList && { ciphers }),
     ...(ca !== undefined && { ca }),
     ...(protocols !== undefined && { ALPNProtocols: protocols }),
     requestCert: tlsClients !== 'off',
     rejectUnauthorized: tlsClients === 'require',
-    // The same in all kids. Otherwise no kid would resume a session of another one.
+    // Must be the same in all kids, so that each can resume the others' sessions.
     sessionIdContext: 'preforkd',
   }
   const groups = groupByNames(own)
@@ -58,7 +62,7 @@ export function makeTlsServers(
       const [cert, key] = [pairs.map(({ cert }) => cert), pairs.map(({ key }) => key)]
       return createServer({ ...options, cert, key })
     })
-    // Who was let in under other rules must show its certificate again.
+    // Tickets issued under other client certificate settings must not be accepted.
     renewTicketKeys(all, tickets, `${tlsClients} ${ca}`)
     const serverFor = (name: string) => {
       const holder = groups.findIndex(({ first }) => first.checkHost(name))
@@ -72,7 +76,7 @@ export function makeTlsServers(
   }
 }
 
-/** Of several certificates for the same names with the same kind of key, only the first counts. */
+/** If several certificates have the same names and key type, the first wins. */
 function groupByNames(certificates: readonly Certificate[]): Group[] {
   const groups = new Map<string, Group>()
   for (const certificate of certificates) {
@@ -86,7 +90,10 @@ function groupByNames(certificates: readonly Certificate[]): Group[] {
   return [...groups.values()]
 }
 
-/** Sets the key for tickets, now and at the beginning of each hour. Node.js knows only one at a time. */
+/**
+ * Sets the session ticket key, now and at the start of each hour. Node.js supports only one key at
+ * a time.
+ */
 function renewTicketKeys(servers: readonly Server[], before: TicketSecret, purpose: string): void {
   const now = Date.now()
   const secret = secretAt(before, now)

@@ -1,4 +1,7 @@
-/** Reads and checks the certificates for TLS. Used at the start, at each reload, and when a kid gets them. */
+/**
+ * Reads and validates the TLS certificates at startup and on each reload, and serializes them for
+ * kids.
+ */
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -14,8 +17,9 @@ const known = new WeakMap<Options, Files>()
 let tickets: TicketSecret | undefined
 
 /**
- * Reads the files that the options name, as the parent's own user: that of the kids may not be allowed to. Kids that start
- * from now on get them. Returns warnings. Throws UsageError if a file is missing or wrong, and then nothing has changed.
+ * Reads the certificate files as the parent's user, because the kids' user may lack permission.
+ * Kids that start afterwards get them. Returns warnings. Throws UsageError, and changes nothing, if
+ * a file is missing or invalid.
  */
 export function readCertificates(options: Options): string[] {
   const { tlsCert, tlsKey = tlsCert, tlsCa } = options
@@ -28,7 +32,7 @@ export function readCertificates(options: Options): string[] {
   return warnings
 }
 
-/** What a kid with these options needs for TLS, as text; undefined if it needs nothing. */
+/** The JSON for a kid with these options; undefined if it does not use TLS. */
 export function certificatesFor(options: Options): string | undefined {
   const files = known.get(options)
   if (files === undefined) return undefined
@@ -57,7 +61,7 @@ function readPair(certFile: string, keyFile: string, warnings: string[]): Certif
 
 function readFile(option: string, file: string): string {
   try {
-    // OpenSSL does not find what begins behind a byte order mark.
+    // Strip a byte order mark, after which OpenSSL would not find the PEM header.
     return readFileSync(file, 'latin1').replace(/^\xef\xbb\xbf/, '')
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
@@ -77,7 +81,7 @@ function parseKey(file: string, key: string, isOfCert: boolean): KeyObject {
   try {
     return createPrivateKey(key)
   } catch (cause) {
-    // Each version of Node.js has another error for this.
+    // Check the text, because the error for an encrypted key differs between Node.js versions.
     if (/^(-----BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED)/m.test(key)) {
       throw new UsageError(`tlsKey ${file} needs a passphrase: use an unencrypted key`, {
         cause,
