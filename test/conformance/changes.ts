@@ -1,8 +1,8 @@
-/** Changes to requests, drawn at random: what careless or hostile clients and proxies make of them. */
+/** Random mutations of HTTP requests, such as buggy or hostile clients and proxies produce. */
 
 import { between, oneOf, type Random } from '../faults/words.js'
 
-/** The text with one change. */
+/** Applies one random mutation to the text. */
 export function changed(random: Random, text: string): string {
   return random() < 0.3 ? withBytesChanged(random, text) : withLinesChanged(random, text)
 }
@@ -53,7 +53,7 @@ function numbers(digits: string): string[] {
 const lengths = ['0', '5', '05', '+5', '-1', '5, 5', '5 5', '0x5', '', '5.0', '9'.repeat(20)]
 const codings = ['chunked', 'identity', 'chunked, identity', 'chunked, chunked', 'xchunked', '']
 
-/** Fields that frame a body or decide on the connection, beside those that a request has already. */
+/** Extra headers that affect body framing or the connection. */
 const framing = [
   ...lengths.map((length) => `Content-Length: ${length}`),
   ...codings.map((coding) => `Transfer-Encoding: ${coding}`),

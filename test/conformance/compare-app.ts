@@ -7,9 +7,9 @@ import { shrink } from './shrink.js'
 
 export interface Comparison {
   readonly differences: readonly Difference[]
-  /** Those that nothing excuses. */
+  /** The differences that no known exception explains. */
   readonly defects: readonly Difference[]
-  /** The first defect, shown by a probe that is as short as possible. */
+  /** The first defect, minimized to the shortest probe that reproduces it. */
   readonly shortest: Difference | undefined
 }
 

@@ -1,4 +1,4 @@
-/** Sends the same probes to two servers and finds where their answers differ. */
+/** Sends the same probes to two servers and finds the differences between their responses. */
 
 import { type Exception, explain } from './exceptions.js'
 import type { Probe } from './probe.js'
@@ -8,11 +8,11 @@ export interface Difference {
   readonly probe: Probe
   readonly plain: Answer
   readonly ours: Answer
-  /** Undefined when nothing excuses it. */
+  /** The known exception that explains the difference, if any. */
   readonly exception: Exception | undefined
 }
 
-/** The answers of a plain server are what is expected of ours. */
+/** Compares preforkd's responses with those of the plain server, which are the reference. */
 export async function compare(
   probes: readonly Probe[],
   plainPort: number,
@@ -29,7 +29,7 @@ export async function compare(
   })
 }
 
-/** The differences that nothing excuses. */
+/** The differences that no known exception explains. */
 export function defectsAmong(differences: readonly Difference[]): Difference[] {
   return differences.filter(({ exception }) => exception === undefined)
 }

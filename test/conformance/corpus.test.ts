@@ -1,4 +1,7 @@
-/** HTTP is that of plain Node.js for public probes, if HTTP_PROBES names a folder that has some. */
+/**
+ * Compares HTTP behavior with plain Node.js on a public corpus of probes, if HTTP_PROBES names its
+ * folder.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,25 +9,30 @@ import t from 'tap'
 import { checkApps } from './check-apps.js'
 import { readCorpus, withoutCorpus } from './corpus.js'
 
-t.test('HTTP is that of plain Node.js: public probes', { skip: withoutCorpus }, (t) =>
-  checkApps(t, readCorpus()),
+t.test(
+  'HTTP conformance: responses match plain Node.js for the public corpus',
+  { skip: withoutCorpus },
+  (t) => checkApps(t, readCorpus()),
 )
 
-t.test('a corpus is read, or the error names the file and the cause', async (t) => {
-  const folder = t.testdir()
-  const file = join(folder, 'corpus.json')
-  const read = (text: string) => {
-    writeFileSync(file, text)
-    return readCorpus(folder)
-  }
-  const failsWith = (cause: RegExp) => ({ message: cause })
-  t.throws(() => readCorpus(folder), failsWith(/corpus\.json: ENOENT/))
-  t.throws(() => read('[{'), failsWith(/corpus\.json: .*JSON/))
-  t.throws(() => read('[]'), failsWith(/corpus\.json: .*Too small/))
-  t.throws(
-    () => read('[{"src":"a","name":"b","parts":["?"]}]'),
-    failsWith(/corpus\.json: .*base64/),
-  )
-  const [probe] = read('[{"src":"a","name":"b","parts":["R0VU"]}]')
-  t.strictSame(probe, { source: 'a', name: 'b', parts: [Buffer.from('GET')] })
-})
+t.test(
+  'readCorpus: parses a corpus, or throws an error with the file name and the cause',
+  async (t) => {
+    const folder = t.testdir()
+    const file = join(folder, 'corpus.json')
+    const read = (text: string) => {
+      writeFileSync(file, text)
+      return readCorpus(folder)
+    }
+    const failsWith = (cause: RegExp) => ({ message: cause })
+    t.throws(() => readCorpus(folder), failsWith(/corpus\.json: ENOENT/))
+    t.throws(() => read('[{'), failsWith(/corpus\.json: .*JSON/))
+    t.throws(() => read('[]'), failsWith(/corpus\.json: .*Too small/))
+    t.throws(
+      () => read('[{"src":"a","name":"b","parts":["?"]}]'),
+      failsWith(/corpus\.json: .*base64/),
+    )
+    const [probe] = read('[{"src":"a","name":"b","parts":["R0VU"]}]')
+    t.strictSame(probe, { source: 'a', name: 'b', parts: [Buffer.from('GET')] })
+  },
+)

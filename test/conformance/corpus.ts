@@ -1,4 +1,7 @@
-/** Public probes: `corpus.json` in the folder that HTTP_PROBES names. The project has none itself. */
+/**
+ * Reads a public corpus of probes from `corpus.json` in the HTTP_PROBES folder. The project does
+ * not include one.
+ */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,12 +12,15 @@ const corpus = z
   .array(z.object({ src: z.string(), name: z.string(), parts: z.array(z.base64()).min(1) }))
   .min(1)
 
-/** Why there are no public probes; false if HTTP_PROBES is set. */
+/** The reason to skip corpus tests; false if HTTP_PROBES is set. */
 export const withoutCorpus =
   process.env.HTTP_PROBES === undefined &&
   'no public probes: HTTP_PROBES does not name the folder of a corpus.json'
 
-/** The probes of a folder. @throws Error that names the file, if it has none that can be read */
+/**
+ * Reads the probes in a folder.
+ * @throws Error that names the file, if it is missing or invalid
+ */
 export function readCorpus(folder = process.env.HTTP_PROBES ?? ''): Probe[] {
   const file = join(folder, 'corpus.json')
   try {

@@ -1,4 +1,7 @@
-/** Where preforkd answers otherwise than plain Node.js on purpose: named, explained, and no wider than meant. */
+/**
+ * The intentional differences between preforkd's HTTP responses and those of plain Node.js, each
+ * with its reason.
+ */
 
 import { type Probe, textOf } from './probe.js'
 import type { Answer } from './send.js'
@@ -6,11 +9,11 @@ import type { Answer } from './send.js'
 export interface Exception {
   readonly name: string
   readonly why: string
-  /** Whether this probe is such a case. */
+  /** Whether the exception applies to this probe. */
   readonly covers: (probe: Probe) => boolean
 }
 
-/** All of them are refusals: see `explain`. */
+/** In all of these, preforkd rejects the request: see `explain`. */
 export const exceptions: readonly Exception[] = [
   {
     name: 'two Host headers',
@@ -25,16 +28,21 @@ export const exceptions: readonly Exception[] = [
   },
 ]
 
-/** Its head and body are the framework's, if it listens for `clientError`. */
+/**
+ * Only the status line is fixed. A framework that handles `clientError` supplies the headers and
+ * body.
+ */
 const refusal = 'HTTP/1.1 400 Bad Request\r\n'
 
 /**
- * The exception that explains a difference; undefined for a difference that is a defect. Explained is only that preforkd
- * refuses: up to the refusal it must have answered as plain Node.js does, and after it the connection must be closed.
+ * Returns the exception that explains a difference, or undefined if it is a defect. Only a
+ * rejection can be explained: preforkd must have responded like plain Node.js up to that point, and
+ * then closed the connection.
  */
 export function explain(probe: Probe, plain: Answer, ours: Answer): Exception | undefined {
   const at = ours.text.lastIndexOf(refusal)
-  // Node.js says nothing if a response has begun and not ended: the client would take the refusal for a part of it.
+  // Node.js sends no 400 while a response is in progress, because the client would read it as part
+  // of that response.
   const isSilent = at === -1 && ours.text !== ''
   const before = isSilent ? ours.text : ours.text.slice(0, at)
   if (ours.end !== 'closed' || (at === -1 && !isSilent)) return undefined
@@ -43,7 +51,7 @@ export function explain(probe: Probe, plain: Answer, ours: Answer): Exception | 
   return exceptions.find(({ covers }) => covers(probe))
 }
 
-/** What may be heads of requests: whatever is between empty lines. */
+/** Splits a probe at empty lines, into pieces that may be request heads. */
 function headsOf(probe: Probe): string[] {
   return textOf(probe).split(/(?:\r\n){2,}/)
 }

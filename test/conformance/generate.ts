@@ -1,4 +1,7 @@
-/** Probes of our own: requests by the grammar of HTTP, most of them changed. A number stands for the same probe everywhere. */
+/**
+ * Generates probes: random requests from the HTTP grammar, most of them mutated. A seed always
+ * yields the same probe.
+ */
 
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
 import { between, oneOf, type Random } from '../faults/words.js'
@@ -6,7 +9,7 @@ import { changed } from './changes.js'
 import { request } from './grammar.js'
 import type { Probe } from './probe.js'
 
-/** So many probes: those of `seed` and the numbers after it. */
+/** Generates `count` probes from consecutive seeds. */
 export function generate(seed: number, count: number): Probe[] {
   return Array.from({ length: count }, (_, i) => probeOf(seed + i))
 }
@@ -21,7 +24,7 @@ function probeOf(seed: number): Probe {
   return { source, name: `--seed ${seed} --count 1`, parts: cut(random, text) }
 }
 
-/** Most probes are sent at once, others in pieces. */
+/** Splits some probes into parts that are sent separately. */
 function cut(random: Random, text: string): Buffer[] {
   const parts: Buffer[] = []
   let rest = Buffer.from(text, 'latin1')

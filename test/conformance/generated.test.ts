@@ -1,4 +1,7 @@
-/** HTTP is that of plain Node.js for generated probes; `npm run conformance` has more of them, and more apps. */
+/**
+ * Compares HTTP behavior with plain Node.js on generated probes. `npm run conformance` runs more
+ * probes and more apps.
+ */
 
 import t from 'tap'
 import { checkApps } from './check-apps.js'
@@ -12,17 +15,18 @@ const wanted = process.env.SEED ?? '1'
 const seed = wanted === 'random' ? Date.now() % 2 ** 31 : Number(wanted)
 const count = 1_000
 
-t.test(`HTTP is that of plain Node.js: ${count} probes from seed ${seed}`, (t) =>
-  checkApps(t, generate(seed, count)),
+t.test(
+  `HTTP conformance: responses match plain Node.js for ${count} probes from seed ${seed}`,
+  (t) => checkApps(t, generate(seed, count)),
 )
 
-t.test('a seed stands for the same probe in each run', async (t) => {
+t.test('generateProbes: a seed always yields the same probe', async (t) => {
   const [first, second, third] = generate(7, 3)
   t.strictSame(generate(8, 2), [second, third])
   t.notSame(first?.parts, second?.parts)
 })
 
-t.test('an app that answers otherwise is found, and shown by a short probe', async (t) => {
+t.test('HTTP conformance: a differing app is detected, and the probe is minimized', async (t) => {
   const text = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nhello'
   const parts = [text.slice(0, 9), text.slice(9)].map((part) => Buffer.from(part))
   const probe = { source: 'here', name: 'a body', parts }

@@ -1,9 +1,12 @@
-/** Requests as the grammar of HTTP/1 has them (RFC 9110 and 9112), drawn at random, with all that frames a body. */
+/**
+ * Generates random requests from the HTTP/1 grammar (RFC 9110 and 9112), with every kind of body
+ * framing.
+ */
 
 import { shuffle } from '../../src/tools/herd/statistics/random.js'
 import { between, oneOf, type Random } from '../faults/words.js'
 
-/** One request, a character for each byte. */
+/** Generates one request as a latin1 string. */
 export function request(random: Random): string {
   const [method, target] =
     random() < 0.95 ? [oneOf(random, methods), path(random)] : special(random)
@@ -30,7 +33,7 @@ function path(random: Random): string {
   return oneOf(random, ['/', '/', '/a/b', '/?a=b&c', '/%00', '//a', '/a;b', 'http://a.example/b'])
 }
 
-/** Methods with a target of their own form. */
+/** Methods with a special form of request target. */
 function special(random: Random): readonly [method: string, target: string] {
   return oneOf(random, [
     ['OPTIONS', '*'],
@@ -38,7 +41,7 @@ function special(random: Random): readonly [method: string, target: string] {
   ])
 }
 
-/** What says whether the connection is kept, and what it speaks. */
+/** Headers that control keep-alive and protocol upgrades. */
 function connection(random: Random): readonly string[] {
   return oneOf(random, [
     ['Connection: close'],
@@ -87,7 +90,7 @@ function body(random: Random): Body {
   }
 }
 
-/** Chunks up to the last, which is empty. */
+/** A chunked body, including the final empty chunk. */
 function chunks(random: Random): string {
   let text = ''
   for (let left = between(random, 0, 3); left > 0; left--) {
@@ -102,13 +105,13 @@ function extension(random: Random): string {
   return random() < 0.9 ? '' : oneOf(random, [';a', ';a=b', ';a="b c"', ';a;b="\\""', ' ; a = b'])
 }
 
-/** So many bytes. Some look like what frames a request. */
+/** Body data of the given size. Some of it looks like request framing. */
 function data(random: Random, size: number): string {
   const whole = oneOf(random, ['x', '\r\n', '0\r\n\r\n', 'GET / HTTP/1.1\r\n\r\n', '\0\xff'])
   return whole.repeat(size).slice(0, size)
 }
 
-/** A field with other white space around its value. */
+/** Sometimes varies the whitespace around a header value. */
 function spaced(random: Random, field: string): string {
   if (random() < 0.9) return field
   const [before, after] = [oneOf(random, ['', ' ', '\t', '  ']), oneOf(random, ['', ' ', '\t'])]

@@ -1,4 +1,7 @@
-/** `npm run conformance`: HTTP of preforkd against plain Node.js; exit code 1 when something differs that is not explained. */
+/**
+ * `npm run conformance`: compares preforkd's HTTP behavior with plain Node.js. Exits with 1 if
+ * there is an unexplained difference.
+ */
 
 import { parseArgs } from 'node:util'
 import { compareApp } from './compare-app.js'
@@ -31,7 +34,7 @@ if (values.help) {
   process.exit(0)
 }
 
-// Whatever was started ends with this process: see the listeners for its exit.
+// Exit normally, so that the `exit` listeners kill all child processes.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
 const apps = values.apps.split(',').filter((name) => name !== '')

@@ -1,4 +1,5 @@
-// Serves an app as its framework does by itself: node plain.js APP.js; says that it is ready as preforkd does.
+// Serves an app without preforkd (node plain.js APP.js), and logs the same `ready` line as
+// preforkd.
 
 import { createServer } from 'node:http'
 import { pathToFileURL } from 'node:url'
@@ -17,11 +18,12 @@ if (typeof app === 'function') {
 }
 
 function ready() {
-  // As servers.ts has it for preforkd: a busy machine may need longer for some probes than the five seconds of Node.js.
+  // The same value as servers.ts gives preforkd. On a busy machine, some probes take longer than
+  // the default of 5 s.
   server.keepAliveTimeout = 60_000
   const addresses = [`${where.host}:${server.address().port}`]
   console.error(JSON.stringify({ level: 30, msg: `ready: ${addresses}`, addresses }))
 }
 
-// Whoever has started it may be killed.
+// Also exit if the test process is killed.
 for (const event of ['SIGTERM', 'disconnect']) process.once(event, () => process.exit())

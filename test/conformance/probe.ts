@@ -1,15 +1,15 @@
-/** A probe: what is sent to a server on a connection of its own. */
+/** A probe is the raw data that is sent to a server on one connection. */
 
 export interface Probe {
-  /** Where it is from: the generator, or a public suite. */
+  /** Where the probe comes from: the generator or a public suite. */
   readonly source: string
-  /** What it is called there. */
+  /** Its name in that source. */
   readonly name: string
   /** Sent one after another, with a pause between them. */
   readonly parts: readonly Buffer[]
 }
 
-/** All that a probe sends, a character for each byte. */
+/** The whole probe as a latin1 string. */
 export function textOf(probe: Probe): string {
   return Buffer.concat(probe.parts).toString('latin1')
 }

@@ -1,14 +1,17 @@
-/** Differences as text: a line for each source, then every difference with what was sent and what came back. */
+/**
+ * Formats conformance results: a table with one row per source, and each difference with its
+ * request and responses.
+ */
 
 import type { Difference } from './compare.js'
 import { exceptions } from './exceptions.js'
 import type { Probe } from './probe.js'
 import type { Answer } from './send.js'
 
-/** Longer pieces are cut: two requests and their answers fit. */
+/** Longer text is truncated. This fits two requests or their responses. */
 const longest = 600
 
-/** Sources with their counts, as a table. */
+/** Formats a table of the probe counts for each source. */
 export function tableOf(probes: readonly Probe[], differences: readonly Difference[]): string {
   const sources = new Map<string, { probes: number; different: number }>()
   const rowOf = (source: string) => {
@@ -29,7 +32,7 @@ export function tableOf(probes: readonly Probe[], differences: readonly Differen
     .join('\n')
 }
 
-/** One difference: what was sent, and what each has made of it. */
+/** Formats one difference: the probe, and each server's response. */
 export function describe({ probe, plain, ours }: Difference): string {
   const sent = probe.parts.map((part) => shown(part.toString('latin1'))).join(' then ')
   return [
@@ -40,7 +43,7 @@ export function describe({ probe, plain, ours }: Difference): string {
   ].join('\n')
 }
 
-/** How often each exception was made. */
+/** Lists how often each exception applied. */
 export function exceptionsOf(differences: readonly Difference[]): string {
   return exceptions
     .map(({ name, why }) => {

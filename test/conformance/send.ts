@@ -1,4 +1,4 @@
-/** Sends probes to a server on loopback, each on a connection of its own, and says what came of each. */
+/** Sends probes to a loopback server, each on its own connection, and collects the responses. */
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -6,24 +6,36 @@ import { ask } from '../clients/http.js'
 import { placeOf } from '../clients/tcp.js'
 import type { Probe } from './probe.js'
 
-/** What a server made of a probe. */
+/** A server's response to a probe. */
 export interface Answer {
-  /** All that it sent, a character for each byte, without the time of day. */
+  /** Everything that the server sent, as latin1, with Date headers normalized. */
   readonly text: string
-  /** Whether it has closed the connection; how is left out, since a reset may overtake an end of file. */
+  /**
+   * Whether the server closed the connection. FIN and RST are not distinguished, because an RST can
+   * overtake a FIN.
+   */
   readonly end: 'open' | 'closed'
 }
 
-/** Fewer than a kid has slots: a kid that has none left says `Connection: close` while others wait, as no plain server does. */
+/**
+ * Must be below the kid's slot count. A full kid sends `Connection: close` while others wait, which
+ * a plain server never does.
+ */
 const atOnce = 200
-/** A server has nothing more to say to its clients if it has served so many others, one after another, in the meantime. */
+/**
+ * The server is done once it has served this many other requests in a row without sending anything
+ * to the probes.
+ */
 const turns = 3
-/** A server that never stops sending is cut off after so many. */
+/** Limits the wait for a server that never stops sending. */
 const mostTurns = 1_000
-/** In milliseconds. A client that gives up early would take a busy server for a silent one. */
+/** Generous, because a client that gave up early would mistake a busy server for a silent one. */
 const patience = 600_000
 
-/** The answers in the order of the probes. Rejects when a connection cannot be made: then there is no server. */
+/**
+ * Returns the responses in the order of the probes. Rejects if a connection fails, which means that
+ * the server is down.
+ */
 export async function sendAll(probes: readonly Probe[], port: number): Promise<Answer[]> {
   const answers: Answer[] = []
   for (let i = 0; i < probes.length; i += atOnce) {
@@ -32,7 +44,10 @@ export async function sendAll(probes: readonly Probe[], port: number): Promise<A
   return answers
 }
 
-/** Sends the first parts, then the second ones once the server has read the first, and so on. */
+/**
+ * Sends the first part of every probe, then the second parts once the server has read the first,
+ * and so on.
+ */
 async function sendTogether(probes: readonly Probe[], port: number): Promise<Answer[]> {
   const clients = probes.map(() => new Client(port))
   try {
@@ -49,8 +64,9 @@ async function sendTogether(probes: readonly Probe[], port: number): Promise<Ans
 }
 
 /*
- * No time is long enough on a busy machine. But a server takes its clients in turn. So what came before another client has
- * been read once that one is served.
+ * Waits until the server has nothing more to send. No fixed delay is long enough on a busy machine.
+ * But a server handles clients in turn, so once it has served a later request, it has read the
+ * earlier data.
  */
 async function silence(clients: readonly Client[], port: number): Promise<void> {
   const heard = () => clients.reduce((sum, client) => sum + client.heard, 0)
@@ -64,14 +80,14 @@ async function silence(clients: readonly Client[], port: number): Promise<void> 
 
 class Client {
   readonly connected: Promise<unknown>
-  /** How often something came: data, or the end. */
+  /** The number of data and close events so far. */
   heard = 0
   readonly #socket: Socket
   readonly #received: Buffer[] = []
   #end: Answer['end'] = 'open'
 
   constructor(port: number) {
-    // Half-open: whoever sends a probe is not done when the server is.
+    // Half-open, so that the client can keep sending after the server's FIN.
     this.#socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true, noDelay: true })
     this.connected = once(this.#socket, 'connect')
     this.#socket.on('data', (data) => {
@@ -94,7 +110,7 @@ class Client {
     return { text: text.replace(/^Date: [^\r\n]*/gim, 'Date: (now)'), end: this.#end }
   }
 
-  /** By a reset: nothing that was left unread keeps the server busy. */
+  /** Closes with an RST, so that unread data does not keep the server busy. */
   leave(): void {
     this.#socket.resetAndDestroy()
   }

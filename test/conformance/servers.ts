@@ -1,4 +1,4 @@
-/** The same app served in two ways, each in a process of its own: by its framework, and by kids of preforkd. */
+/** Starts the same app in two separate processes: standalone, and under preforkd. */
 
 import { fileURLToPath } from 'node:url'
 import { portOf } from '../clients/tcp.js'
@@ -9,18 +9,21 @@ export const appNames = ['function', 'early', 'express', 'fastify', 'koa'] as co
 export type AppName = (typeof appNames)[number]
 
 const plain = fileURLToPath(new URL('plain.js', import.meta.url))
-/** One kid, so that clients are served in turn, with room for all connections that are made at once: see send.ts. */
+/**
+ * One kid, so that clients are served in turn, with enough slots for a whole batch of probes (see
+ * send.ts).
+ */
 const room = ['--kids', '1', '--slots', '256']
-/** That of plain.js. */
+/** The same timeout as in plain.js. */
 const patience = ['--keep-alive-timeout', '60s']
 
 export class Served extends Started {
-  /** The app as it listens by itself. */
+  /** Starts the app standalone. */
   static plain(app: AppName): Served {
     return new Served([process.execPath, plain, pathOf(app)], { inherits: { 3: 'ipc' } })
   }
 
-  /** The app as kids serve it. */
+  /** Starts the app under preforkd. */
   static preforkd(app: AppName): Served {
     const args = ['--protocol', 'http', '--handler', pathOf(app), '--listen', '127.0.0.1:0']
     return new Served([process.execPath, command, ...args, ...room, ...patience])
@@ -30,7 +33,10 @@ export class Served extends Started {
     return portOf(this.address())
   }
 
-  /** Ends it, and throws Error if anything is wrong then. Nothing that a client sends may end a kid, nor be anything to write down. */
+  /**
+   * Stops the server, and throws if the stop was not clean. No client input may crash a kid or
+   * cause a log line.
+   */
   async stop(): Promise<void> {
     const wrong = await wrongWithStop(this)
     if (wrong.length > 0)
@@ -38,7 +44,7 @@ export class Served extends Started {
   }
 }
 
-/** Has two servers that were begun together used, and ends both whatever comes of it. */
+/** Waits until both servers are ready, calls `use`, and always stops both. */
 export async function withBoth<T>(
   both: readonly [Served, Served],
   use: (one: Served, other: Served) => Promise<T>,

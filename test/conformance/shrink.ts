@@ -1,9 +1,12 @@
-/** Finds the shortest probe that still shows a difference, to be understood more easily. */
+/**
+ * Minimizes a probe while it still reproduces a difference, to make the difference easier to
+ * understand.
+ */
 
 import { compare, type Difference, defectsAmong } from './compare.js'
 import type { Probe } from './probe.js'
 
-/** Leaves out what it can, the most first, until nothing more can go. */
+/** Repeatedly takes the shortest reduction that still differs, until there is none. */
 export async function shrink(
   difference: Difference,
   plainPort: number,
@@ -18,14 +21,17 @@ export async function shrink(
   }
 }
 
-/** All that one pause is worth: a probe in one part is easier to understand. */
+/** The length penalty for each part, because a probe in one part is easier to understand. */
 const pause = 10
 
 function lengthOf({ parts }: Probe): number {
   return parts.reduce((sum, part) => sum + part.length + pause, 0)
 }
 
-/** The probe without a pause, or without a piece of one of its parts: the whole, a half, a quarter, and so on to a byte. */
+/**
+ * All reductions of a probe: with its parts joined, or with a slice removed from one part (all of
+ * it, a half, a quarter, down to one byte).
+ */
 function shorter({ parts, ...rest }: Probe): Probe[] {
   const found: Buffer[][] = parts.length > 1 ? [[Buffer.concat(parts)]] : []
   for (const [i, part] of parts.entries()) {
@@ -38,7 +44,7 @@ function shorter({ parts, ...rest }: Probe): Probe[] {
   return found.filter((parts) => parts.length > 0).map((parts) => ({ ...rest, parts }))
 }
 
-/** All that is left of the bytes without one of their pieces, for pieces of each size. */
+/** Every way to remove one slice from the bytes, for slices of each size. */
 function without(bytes: Buffer): Buffer[] {
   const found: Buffer[] = []
   for (let size = bytes.length; size > 0; size = size > 1 ? Math.ceil(size / 2) : 0) {

@@ -1,4 +1,4 @@
-// A (req, res) function that answers within the call, whatever is still to come of the body.
+// A (req, res) handler that responds synchronously, without waiting for the body.
 import { echo } from './echo.js'
 
 export default function app(request, response) {

@@ -1,6 +1,6 @@
-// What the apps answer with: all that a server has understood of a request.
+// The response body of all conformance apps: a summary of how the server parsed the request.
 
-/** One line on a request, and on the length of its body as far as the app has read it. */
+/** Describes a request in one line. `length` is the number of body bytes that the app has read. */
 export function echo(request, length) {
   const { method, url, httpVersion, rawHeaders, rawTrailers } = request
   const counts = `${rawHeaders.length / 2} headers, ${rawTrailers.length / 2} trailers`

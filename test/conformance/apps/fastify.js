@@ -1,4 +1,4 @@
-// A Fastify app that answers when the body has been parsed.
+// A Fastify app that responds once the body is parsed.
 import fastify from 'fastify'
 import { echo } from './echo.js'
 

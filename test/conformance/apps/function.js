@@ -1,4 +1,4 @@
-// A (req, res) function that answers when it has read the whole body.
+// A (req, res) handler that responds after reading the whole body.
 import { echo } from './echo.js'
 
 export default function app(request, response) {

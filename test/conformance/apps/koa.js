@@ -1,9 +1,9 @@
-// A Koa app that answers when it has read the whole body.
+// A Koa app that responds after reading the whole body.
 import Koa from 'koa'
 import { echo } from './echo.js'
 
 const app = new Koa()
-// It would write what clients have done to standard error.
+// Otherwise Koa logs client errors to stderr.
 app.silent = true
 app.use(async (context) => {
   let length = 0

@@ -1,12 +1,15 @@
-/** Tests of Node.js itself that go otherwise under preforkd on purpose, with the reason. The other suites have none. */
+/**
+ * Tests from the Node.js suite that intentionally have a different result under preforkd, with the
+ * reasons. The other suites have no exceptions.
+ */
 
 import type { Suite } from './suites.js'
 
 interface Exception {
   readonly why: string
-  /** The names of the files after `test-`, without what they end in. */
+  /** The file names, without the `test-` prefix and the extension. */
   readonly tests: readonly string[]
-  /** As in `Suite`; default: all. */
+  /** Limits the exception to one way of serving, as in `Suite`. By default it applies to both. */
   readonly by?: Suite['by']
 }
 
@@ -80,7 +83,10 @@ const exceptions: readonly Exception[] = [
   },
 ]
 
-/** Why this test, a path and a name, goes otherwise; undefined when that is a defect. */
+/**
+ * Returns why a test (path and name) is expected to differ, or undefined if the difference is a
+ * defect.
+ */
 export function reasonFor({ name, by: servedBy }: Suite, test: string): string | undefined {
   const file = /\/test-([^/]+)\.m?js(:|$)/.exec(test)?.[1] ?? ''
   if (name !== 'node') return undefined

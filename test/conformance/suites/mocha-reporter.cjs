@@ -1,4 +1,5 @@
-// A reporter for mocha, of any version: a line of JSON for each test, as node-reporter.js writes them.
+// A reporter for any version of mocha. It writes one JSON line per test, in the format of
+// node-reporter.js.
 
 const { appendFileSync } = require('node:fs')
 
@@ -6,7 +7,7 @@ module.exports = function Reporter(runner, { reporterOption, reporterOptions }) 
   const { output } = reporterOption ?? reporterOptions
   const note = (passed) => (test) => {
     const line = JSON.stringify({ file: test.file, name: test.fullTitle(), passed })
-    // At once: mocha is told not to wait for what is left open.
+    // Write synchronously, because mocha runs with --exit.
     appendFileSync(output, `${line}\n`)
   }
   runner.on('pass', note(true))

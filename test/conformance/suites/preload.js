@@ -1,8 +1,11 @@
-/** Has every http.Server that listens served by `http()` of preforkd; preloaded into suites by `node --import`. */
+/**
+ * Routes every listening http.Server through preforkd's `http()`. Preloaded into third-party suites
+ * with `node --import`.
+ */
 
 /*
- * In front of the server stands a net.Server, which listens in its place and hands connections on as a kid does. The server
- * is told what it would have been told had it listened itself.
+ * A net.Server listens in place of each HTTP server and passes connections on, as a kid does. Its
+ * events are forwarded, as if the HTTP server were listening itself.
  */
 
 import { Server as HttpServer } from 'node:http'
@@ -12,12 +15,12 @@ import { http } from '../../../dist/http.js'
 const { prototype } = Server
 const { listen, close, address, getConnections, ref, unref } = prototype
 const { get: isListening } = Object.getOwnPropertyDescriptor(prototype, 'listening')
-/** What listens in the place of a server. */
+/** The net.Server that listens for each HTTP server. */
 const fronts = new WeakMap()
-/** Servers that were told not to keep the process, perhaps before they listened. */
+/** Servers on which unref() was called, possibly before listen(). */
 const unreffed = new WeakSet()
 
-/** A kid that has room for everybody and is never told to leave. */
+/** A fake kid that always has a free slot and never drains. */
 const kid = {
   number: 1,
   generation: 1,
@@ -38,7 +41,8 @@ function frontOf(server) {
     socket.on('error', () => {})
     void handler(socket, kid)
   })
-  // What stands in for `close` in a kid would leave the front listening.
+  // Ignore the `close` that preforkd installs in a kid, which would leave the front server
+  // listening.
   Object.defineProperty(server, 'close', {
     configurable: true,
     get: () => prototype.close,
@@ -63,10 +67,10 @@ prototype.listen = function (...args) {
 
 prototype.close = function (callback) {
   const front = fronts.get(this)
-  // What is wrong with that is said by Node.js.
+  // Let Node.js report ERR_SERVER_NOT_RUNNING.
   if (!front?.listening) return close.call(this, callback)
   if (typeof callback === 'function') this.once('close', callback)
-  // As the `close` of an HTTP server does since Node.js 19.
+  // http.Server's close() has done this since Node.js 19.
   this.closeIdleConnections()
   front.close()
   return this

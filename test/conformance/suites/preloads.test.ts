@@ -1,4 +1,7 @@
-/** What serves the suites of others by preforkd: a plain program runs under it, and its sockets are those of kids. */
+/**
+ * Tests the preloads for third-party suites: a plain program runs under each, and gets the expected
+ * socket class.
+ */
 
 import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -19,7 +22,7 @@ for (const [by, socket] of [
   ['http', 'Socket'],
   ['program', 'ConnectionSocket'],
 ] as const) {
-  void test(`a server by ${by}`, async (t) => {
+  void test(`suite preload: serves a plain HTTP program in ${by} mode`, async (t) => {
     const file = join(t.testdir(), 'server.cjs')
     writeFileSync(file, program)
     const env = { PATH: process.env.PATH, ...environmentFor({ by }) }

@@ -1,8 +1,11 @@
-/** Has every server that listens served as that of a program in a kid; preloaded into suites by `node --import`. */
+/**
+ * Routes every listening server through the code that serves programs in a kid. Preloaded into
+ * third-party suites with `node --import`.
+ */
 
 /*
- * A program's `listen()` gets a listener that was opened here at the same moment, since no parent knows beforehand what a
- * test asks for. What cannot be opened is left to Node.js, which has the right error.
+ * Listeners are opened here on each `listen()` call, because no parent could know in advance what a
+ * test needs. Addresses that cannot be opened are left to Node.js, which reports the right error.
  */
 
 import { Server } from 'node:net'
@@ -14,7 +17,7 @@ import { Watch } from '../../../.tap/src/system/watch.js'
 
 const backlog = 511
 
-/** What listens, by the number of its place. */
+/** The watcher of each listener, by listener number. */
 const watches = new Map()
 let count = 0
 
@@ -40,7 +43,7 @@ const claims = {
 }
 
 function open({ path, host, port, options }) {
-  // A path may have to be removed at the end, and a name to be looked up.
+  // Leave these to Node.js: a socket path may need unlinking, and a host name a DNS lookup.
   if (path !== undefined || options?.ipv6Only) return -1
   const address = host === 'localhost' ? '127.0.0.1' : (host ?? '::')
   const fd = binding.socket(address.includes(':') ? 6 : 4)
@@ -65,7 +68,7 @@ function takeAll(listener, place) {
   }
 }
 
-/** A kid that has room for everybody and is never told to leave. */
+/** A fake kid that always has a free slot and never drains. */
 const kidFor = ({ number }) => ({
   number: 1,
   index: 0,
@@ -80,7 +83,10 @@ const kidFor = ({ number }) => ({
 
 const unreffed = new WeakSet()
 
-/** In a kid something else keeps the process alive. Here it is the listener, as in Node.js. */
+/**
+ * Forwards ref() or unref() to the listener. In a real kid other handles keep the process alive,
+ * but here the listener does, as in plain Node.js.
+ */
 function referTo(method) {
   const own = Server.prototype[method]
   Server.prototype[method] = function () {
@@ -98,7 +104,7 @@ function refer(server, method) {
   }
 }
 
-/** Many tests do that before they listen. */
+/** Applies an earlier unref() on listen(), because many tests call it first. */
 function referOnListen() {
   const { listen } = Server.prototype
   Server.prototype.listen = function (...args) {
@@ -109,7 +115,7 @@ function referOnListen() {
 }
 
 const own = {
-  // What a test exports is not for clients.
+  // A test file's exports must not be served as a handler.
   load: () => Promise.reject(new Error('no module')),
   behindFeatures: async (handler) => handler,
   handle: kidFor({ number: 0 }),
@@ -123,7 +129,8 @@ const own = {
 }
 const role = { id: 1, isPrimary: false }
 
-// A thread has no kid. Nor has a process that a test has started itself and speaks with, as those of a cluster.
+// Worker threads are not served by a kid, and neither are processes that a test forks with an IPC
+// channel, such as cluster workers.
 const app = isMainThread && process.send === undefined ? new App(own, claims, role) : undefined
 let serving
 if (app !== undefined) {

@@ -1,18 +1,24 @@
-/** Runs suites that nobody here wrote, plain and served by preforkd, and reports every test whose result is another. */
+/**
+ * Runs third-party test suites with and without preforkd, and reports every test whose result
+ * differs.
+ */
 
 import { existsSync, realpathSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { reasonFor } from './exceptions.js'
 import { type Results, type Suite, suites } from './suites.js'
 
-/** What has preforkd serve a suite. */
+/** The preload script for each way of serving a suite. */
 const preloads = { http: 'preload.js', program: 'program-preload.js' } as const
 
 export function environmentFor({ by }: Pick<Suite, 'by'>): Readonly<Record<string, string>> {
   return { NODE_OPTIONS: `--import=${new URL(preloads[by], import.meta.url).href}` }
 }
 
-/** Runs what is found in a folder of checkouts; the number of tests whose result differs and should not. `by`: only those. */
+/**
+ * Runs the suites whose checkouts are in `folder`, optionally only those served `by` one way.
+ * Returns the number of unexplained differences.
+ */
 export async function runSuites(folder: string | undefined, by?: string): Promise<number> {
   if (folder === undefined) {
     const names = suites.map(({ name }) => name).join(', ')
@@ -48,7 +54,7 @@ async function compareSuite(suite: Suite, checkout: string): Promise<number> {
   )
   const suspects = differing(plain, served)
   if (suspects.length === 0) return 0
-  // Once more, since some tests depend on how busy the machine is.
+  // Rerun the differing files, because some tests are flaky on a busy machine.
   const again = files.filter((file) => suspects.some((test) => fileOf(test) === file))
   const plainAgain = await suite.run(checkout, again, {})
   const servedAgain = await suite.run(checkout, again, ours)
@@ -71,7 +77,7 @@ function counts(results: Results): string {
   return `${passed} of ${results.size} pass`
 }
 
-/** Tests that do not pass in both, or fail in both. */
+/** The tests whose results differ between the two runs. */
 function differing(plain: Results, served: Results): string[] {
   const names = new Set([...plain.keys(), ...served.keys()])
   return [...names].filter((name) => plain.get(name) !== served.get(name))

@@ -1,15 +1,19 @@
-/** Runs a program of a suite: bounded in time, in a group of its own that is ended with it. */
+/**
+ * Runs a suite's program with a timeout, in its own process group, which is killed when it exits.
+ */
 
 import { spawn } from 'node:child_process'
 
 export interface Running {
   readonly cwd: string
   readonly env: Readonly<Record<string, string>>
-  /** In milliseconds; after that it is killed, and has failed. */
+  /** In milliseconds. The program is then killed and counts as failed. */
   readonly timeout: number
 }
 
-/** Runs `node` with these arguments; settles with its exit code, or undefined when a signal has ended it. */
+/**
+ * Runs `node` with these arguments. Resolves to its exit code, or undefined if a signal ended it.
+ */
 export function runNode(
   args: readonly string[],
   { cwd, env, timeout }: Running,
@@ -19,14 +23,14 @@ export function runNode(
       cwd,
       env: { PATH: process.env.PATH, HOME: process.env.HOME, ...env },
       stdio: 'ignore',
-      // Suites start processes of their own, and what fails leaves them.
+      // Suites spawn processes and leak them on failure, so use a process group.
       detached: true,
     })
     const killGroup = () => {
       try {
         if (program.pid !== undefined) process.kill(-program.pid, 'SIGKILL')
       } catch {
-        // Nobody is left in it.
+        // ESRCH: the group is already empty.
       }
     }
     const timer = setTimeout(killGroup, timeout)

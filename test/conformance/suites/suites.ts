@@ -1,4 +1,7 @@
-/** The suites: where the tests of each are in its checkout, and how they are run and asked for their results. */
+/**
+ * Defines the third-party suites: where each has its tests, how to run them, and how to collect the
+ * results.
+ */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,16 +9,16 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runNode } from './running.js'
 
-/** Whether each test passed, by the path of its file and its name. */
+/** Whether each test passed, keyed by its file path and name. */
 export type Results = Map<string, boolean>
 
 export interface Suite {
   readonly name: string
-  /** Whether its servers are served by `http()`, or as those of a program that listens by itself. */
+  /** Whether its servers are served through `http()`, or as programs that call listen(). */
   readonly by: 'http' | 'program'
-  /** Paths of the files with tests, below the checkout. */
+  /** Lists the test files, relative to the checkout. */
   readonly files: (checkout: string) => string[]
-  /** Runs these files. What `env` holds is added to the environment of all processes. */
+  /** Runs these files, with `env` added to the environment of all processes. */
   readonly run: (
     checkout: string,
     files: readonly string[],
@@ -26,11 +29,11 @@ export interface Suite {
 const nodeReporter = fileURLToPath(new URL('node-reporter.js', import.meta.url))
 const mochaReporter = fileURLToPath(new URL('mocha-reporter.cjs', import.meta.url))
 const minute = 60_000
-/** A file of Node.js's own tests; most take less than a second. */
+/** The timeout for one test file of Node.js. Most take less than a second. */
 const fileTimeout = minute / 2
-/** All files of a framework. */
+/** The timeout for the whole suite of a framework. */
 const suiteTimeout = 10 * minute
-/** Files that run at the same time, where a process runs one: most of them wait. */
+/** How many files run concurrently. Most of them spend their time waiting. */
 const jobs = 4
 
 export const suites: readonly Suite[] = [
@@ -72,7 +75,7 @@ export const suites: readonly Suite[] = [
   },
 ]
 
-/** Paths of files in a folder, as its checkout has them. */
+/** Lists the matching files in a folder, relative to the checkout. */
 function below(checkout: string, folder: string, pattern: RegExp): string[] {
   return readdirSync(join(checkout, folder), { recursive: true, encoding: 'utf8' })
     .filter((path) => pattern.test(path))
@@ -80,7 +83,7 @@ function below(checkout: string, folder: string, pattern: RegExp): string[] {
     .sort()
 }
 
-/** The tests of Node.js are programs that exit with 0; a file is one test. */
+/** Runs tests of Node.js core. Each file is one test, which passes if it exits with 0. */
 async function runOwn(
   checkout: string,
   files: readonly string[],
@@ -94,7 +97,7 @@ async function runOwn(
       const flags = /^\/\/ Flags: (.*)$/m.exec(readFileSync(join(checkout, file), 'utf8'))?.[1]
       const code = await runNode([...(flags?.trim().split(/\s+/) ?? []), file], {
         cwd: checkout,
-        // Its directory for files.
+        // These give each job its own temporary directory.
         env: { ...env, TEST_THREAD_ID: `${job}`, TEST_SERIAL_ID: `${job}` },
         timeout: fileTimeout,
       })
@@ -112,7 +115,8 @@ function runMocha(flags: readonly string[]): Suite['run'] {
         [
           'node_modules/.bin/mocha',
           ...flags,
-          // It does not wait for servers that are left: supertest closes only those that it knows to listen.
+          // Do not wait for leftover servers: supertest closes only those that it knows to be
+          // listening.
           '--exit',
           ...['--reporter', mochaReporter, '--reporter-option', `output=${output}`],
           ...files,
@@ -139,7 +143,10 @@ function runNodeTest(
   )
 }
 
-/** Has a run write its results, a test a line, into a file that nobody else writes to. */
+/**
+ * Calls `run` with a private temporary file, and parses the results that it writes there, one test
+ * per line.
+ */
 async function withOutput(
   checkout: string,
   run: (output: string) => Promise<unknown>,
@@ -147,7 +154,7 @@ async function withOutput(
   const directory = mkdtempSync(join(tmpdir(), 'preforkd-suite-'))
   const output = join(directory, 'results')
   try {
-    // Where nothing runs at all, there are no results.
+    // Create the file, so that a run without any test yields empty results.
     writeFileSync(output, '')
     await run(output)
     const results: Results = new Map()
@@ -162,14 +169,14 @@ async function withOutput(
   }
 }
 
-/** What both reporters write. */
+/** The line format of both reporters. */
 interface Line {
   readonly file: string
   readonly name: string
   readonly passed: boolean
 }
 
-/** The name of a test need not be its own: the second gets a number. */
+/** Adds a result. Test names need not be unique, so duplicates get a number. */
 function add(results: Results, path: string, name: string, passed: boolean): void {
   for (let i = 1; ; i++) {
     const key = i === 1 ? `${path}: ${name}` : `${path}: ${name} (${i})`
