@@ -1,4 +1,7 @@
-/** `preforkd herd`: runs the lab, prints its tables, and writes records and a report if asked to. */
+/**
+ * `preforkd herd`: runs the thundering herd lab and prints its tables. With --out it also writes
+ * the records and a report.
+ */
 
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,10 +13,10 @@ import type { ResultLine, RunLine } from './results.js'
 import { writeReport } from './show/write-report.js'
 import { formatTables } from './table.js'
 
-/** How often, in milliseconds, to print a line of progress if standard error is not a terminal. */
+/** Interval between progress lines when stderr is not a TTY. */
 const progressBeat = 10_000
 
-/** Runs the lab. Resolves to the exit code. Throws UsageError before anything has started. */
+/** Runs the lab and resolves to the exit code. Throws UsageError before it starts any process. */
 export async function runHerd(texts: HerdTexts): Promise<number> {
   if (process.platform !== 'linux') {
     throw new UsageError(`herd measures the Linux kernel: it cannot run on ${process.platform}`)
@@ -24,7 +27,7 @@ export async function runHerd(texts: HerdTexts): Promise<number> {
   const lines: ResultLine[] = []
   const interrupted = new AbortController()
   const interrupt = () => {
-    // The second signal ends this process at once. The lab's processes end with it.
+    // A second signal exits immediately. The lab's child processes exit with this one.
     if (interrupted.signal.aborted) process.exit(exitCodes.failed)
     interrupted.abort()
   }
@@ -61,7 +64,7 @@ function tell(lines: readonly ResultLine[], out: string | undefined, interrupted
   process.stderr.write(`preforkd herd: report written to ${writeReport(out, all)}\n`)
 }
 
-/** Creates an empty file for the records. */
+/** Creates an empty results.jsonl and returns its path. */
 function openRecords(directory: string): string {
   const file = join(directory, 'results.jsonl')
   if (existsSync(file)) {
@@ -88,7 +91,7 @@ function appendLine(file: string, line: ResultLine): void {
   }
 }
 
-/** Shows progress on standard error: on a terminal in one line, otherwise a new line from time to time. */
+/** Shows progress on stderr: one updating line on a TTY, otherwise a new line periodically. */
 class ProgressLine {
   #shown = Number.NEGATIVE_INFINITY
   #written = false

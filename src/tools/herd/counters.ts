@@ -1,24 +1,29 @@
-/** Reads the kernel's counters: switches, CPU and run-queue delay of processes, overflows of listeners. Linux only. */
+/**
+ * Reads counters from /proc: context switches, CPU time and run queue delay of processes, and
+ * listen queue overflows. Linux only.
+ */
 
 import { readOrEmpty } from '../../system/processes/proc.js'
 import { threadsOf } from './lab/processes.js'
 
-/** The cost of processes, in total or between two readings. */
+/** Scheduling cost of processes, either cumulative or between two readings. */
 export interface Cost {
   /**
-   * Context switches because a process waited. The kernel also counts a wakeup after which the process slept on in the
-   * kernel.
+   * Voluntary context switches. They include wakeups after which the process went back to sleep
+   * without leaving the kernel.
    */
   readonly voluntary: number
   readonly involuntary: number
-  /** Nanoseconds on a core, and nanoseconds ready but waiting for a core. null if the kernel keeps no schedstat. */
+  /**
+   * Time on a CPU, and time runnable but waiting for a CPU. null if the kernel has no schedstat.
+   */
   readonly cpuNs: number | null
   readonly delayNs: number | null
 }
 
 export const noCost: Cost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
 
-/** The total cost of processes: of their main threads, or of all threads. A process that is gone counts as 0. */
+/** Sums the cost of the main threads, or all threads, of processes. Exited processes count as 0. */
 export function costOfAll(pids: readonly number[], threads: 'main' | 'all'): Cost {
   const paths = pids.flatMap((pid) => (threads === 'main' ? [`/proc/${pid}`] : tasksOf(pid)))
   return paths.map(costOfTask).reduce((sum, cost) => combine(sum, cost, 1), noCost)
@@ -29,12 +34,12 @@ export function costBetween(before: Cost, after: Cost): Cost {
   return combine(after, before, -1)
 }
 
-/** The voluntary switches of the main thread of a process. */
+/** The number of voluntary context switches of a process's main thread. */
 export function voluntarySwitches(pid: number): number {
   return countIn(readOrEmpty(`/proc/${pid}/status`), /^voluntary_ctxt_switches:\s+(\d+)/m)
 }
 
-/** How often listeners were full so far, in the network namespace of a process. */
+/** The ListenOverflows and ListenDrops counters of a process's network namespace. */
 export function listenTroubles(pid: number | 'self' = 'self'): {
   overflows: number
   drops: number
@@ -47,7 +52,7 @@ export function listenTroubles(pid: number | 'self' = 'self'): {
   return { overflows: of('ListenOverflows'), drops: of('ListenDrops') }
 }
 
-/** How many seconds all cores together have been busy, for any process. In steps of 10 ms. */
+/** System-wide busy time of all CPUs, from /proc/stat. The resolution is 10 ms. */
 export function busySeconds(): number {
   const [, user, nice, system, , , irq, softirq, steal] = readOrEmpty('/proc/stat')
     .split('\n', 1)

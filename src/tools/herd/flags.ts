@@ -1,4 +1,7 @@
-/** The flags of `preforkd herd`, for commander. Their values stay text until `herd.ts` reads them. */
+/**
+ * Defines the flags of `preforkd herd` for commander. Their values stay strings until `command.ts`
+ * parses them.
+ */
 
 import { Command } from 'commander'
 import { aligned } from '../../columns.js'
@@ -9,7 +12,7 @@ import { shapes } from './shapes.js'
 import { showingCommands } from './showing-flags.js'
 import { strategies } from './strategies.js'
 
-/** The flags that were given. */
+/** The raw flag values from the command line. */
 export type HerdTexts = LabTexts & { readonly out?: string }
 
 export const herd: Subcommand = {
@@ -24,11 +27,11 @@ export const herd: Subcommand = {
   },
 }
 
-/** Makes the subcommand. `onTexts` gets the given flags. */
+/** Creates the subcommand. `onFlags` receives the raw flag values. */
 function herdCommand(onTexts: (texts: HerdTexts) => void): Command {
   const standard = (name: keyof typeof quickDefaults) =>
     `(default: ${labDefaults[name]}; with --quick: ${quickDefaults[name]})`
-  // biome-ignore format: one a line
+  // biome-ignore format: one flag per line
   const flags: readonly (readonly [flag: string, meaning: string])[] = [
     ['--strategies <NAMES>', 'Strategies to compare, separated by commas (default: all that this machine supports).'],
     ['--shapes <NAMES>', `Load shapes to run (default: all; with --quick: ${quickDefaults.shapes}).`],

@@ -1,4 +1,7 @@
-/** Starts and stops the processes of a strategy: its kids, and its parent if it has one. Used for every measurement. */
+/**
+ * Starts and stops the processes of a strategy for a measurement: its kids, and its parent if it
+ * has one.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { KidError } from '../../errors.js'
@@ -10,11 +13,11 @@ import { createCounts, type SharedCounts } from './lab/shared-counts.js'
 import { type StrategyName, strategyOf } from './strategies.js'
 import { listenOnLoopback, queueDepth, reservePort } from './system/loopback.js'
 
-/** How long, in milliseconds, a herd may take until it is ready, and until it is gone. */
+/** How long a herd may take to become ready, and to exit. */
 const patience = 30_000
 const beat = 5
 
-/** As much as the kernel usually allows. Overflows are reported. */
+/** The usual value of net.core.somaxconn. Overflows are reported. */
 const backlog = 4096
 
 /** The kids of a strategy, ready for connections. */
@@ -24,14 +27,17 @@ export interface Herd {
   readonly kidPids: readonly number[]
   /** undefined if the kids have no parent. */
   readonly parentPid: number | undefined
-  /** How many connections wait; undefined if the server opens its own listener. */
+  /** The number of connections in the backlog; undefined if the server opens its own listener. */
   depth(): number | undefined
-  /** @throws KidError when a process has ended */
+  /** @throws KidError if a process has exited */
   check(): void
   stop(): Promise<void>
 }
 
-/** Starts a strategy. Resolves when all its kids are ready. @throws KidError, SystemError; no process is left then */
+/**
+ * Starts a strategy and resolves when all its kids are ready. @throws KidError or SystemError,
+ * after stopping all its processes
+ */
 export async function startHerd(
   strategy: StrategyName,
   kids: number,
@@ -54,7 +60,7 @@ class Building {
   readonly #memory = createCounts()
   readonly #processes: LabProcess[] = []
   readonly #listeners: number[] = []
-  /** Descriptors that only the started processes need. */
+  /** File descriptors that are passed to the children and closed here once they are spawned. */
   readonly #lent: number[] = []
   #parent: LabProcess | undefined
   #port = 0
@@ -107,7 +113,7 @@ class Building {
     return launched
   }
 
-  /** Opens the listener that all kids share, or returns it. */
+  /** Returns the listener that all kids share, and opens it on first use. */
   #listen({ blocking }: { blocking: boolean }): number {
     const [first] = this.#listeners
     if (first !== undefined) return first
@@ -118,7 +124,7 @@ class Building {
     return fd
   }
 
-  /** One more listener at the same port. */
+  /** Opens another SO_REUSEPORT listener on the same port. */
   #listenAgain(): number {
     const { fd, port } = listenOnLoopback(this.#port, backlog, { reusePort: true })
     this.#listeners.push(fd)
@@ -186,7 +192,7 @@ class Building {
     }
   }
 
-  /** The pids of all kids that have begun. */
+  /** The pids of all kids that have started. */
   #pids(): number[] {
     const { counts } = this.#memory
     const all = Array.from({ length: this.#kids }, (_, kid) => counts.of(kid, 'pid'))
@@ -212,14 +218,15 @@ class Building {
     }
   }
 
-  /** Ends every process. Resolves when the last is gone. May be called again. */
+  /** Stops every process and resolves when the last has exited. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
     return this.#stopped
   }
 
   async #stop(): Promise<void> {
-    // A server reaps its own kids, so ask it first. The lab's processes have nothing to clean up.
+    // A real server reaps its own kids, so send it SIGTERM first. The lab's own processes have
+    // nothing to clean up.
     const polite = strategyOf(this.#strategy).kind === 'server'
     for (const each of this.#processes) each.kill(polite ? 'SIGTERM' : 'SIGKILL')
     const insist = setTimeout(() => {
@@ -227,7 +234,8 @@ class Building {
     }, patience / 6)
     await Promise.all(this.#processes.map(({ ended }) => ended))
     clearTimeout(insist)
-    // If a server had to be killed, its kids end by their parent-death signal, or by the end of their channel.
+    // If a server had to be killed, its kids exit on their parent-death signal or when their IPC
+    // channel closes.
     const deadline = performance.now() + patience
     while (this.#pids().some(isThere) && performance.now() < deadline) await pause(beat)
     for (const fd of [...this.#lent.splice(0), ...this.#listeners.splice(0)]) close(fd)
@@ -235,7 +243,7 @@ class Building {
   }
 }
 
-/** Whether the process exists and has not ended. */
+/** Whether the process exists and is not a zombie. */
 function isThere(pid: number): boolean {
   return !['Z', 'X', undefined].includes(statOf(pid)?.state)
 }

@@ -1,4 +1,4 @@
-/** Runs the lab: measures all units one after another and passes on their records. */
+/** Runs the lab: measures each unit in turn and emits its records. */
 
 import { PreforkdError, reasonOf } from '../../errors.js'
 import { startHerd } from './herds.js'
@@ -10,29 +10,29 @@ import type { ResultLine, RunLine } from './results.js'
 import { type StrategyName, strategyOf } from './strategies.js'
 import { recordTimeline } from './timeline.js'
 
-/** How long a quick run may take, in milliseconds. A unit that would take longer is left out. */
+/** Time limit of a --quick run. Units that would exceed it are skipped. */
 const quickLimit = 52_000
 
-/** How far a run has come. */
+/** The progress of a run. */
 export interface Progress {
   readonly unit: Unit
   readonly done: number
   readonly of: number
-  /** An estimate, in milliseconds. */
+  /** The estimated remaining time. */
   readonly left: number
 }
 
 export interface Listeners {
-  /** Gets each record. The first describes the run. */
+  /** Called with each record. The first record describes the run. */
   line(line: ResultLine): void
   /** Called before each unit. */
   progress(progress: Progress): void
 }
 
 /**
- * Runs the lab. An abort ends it early and keeps the records so far. However it ends, no process is left. If a strategy
- * fails, it is left out from then on and reported by name.
- * @throws InternalError if the client fails
+ * Runs the lab. An abort ends it early and keeps the records so far. No process is left behind in
+ * any case. A strategy that fails is reported as unavailable and skipped from then on.
+ * @throws InternalError if the load client fails
  */
 export async function runLab(
   options: RunLine['options'],
@@ -117,7 +117,7 @@ class Run {
       for (const shape of shapes) {
         this.#order++
         const wanted = { strategy, shape, kids, round, order: this.#order, seconds, clients, rate }
-        // Every strategy of a round gets the same arrivals.
+        // All strategies in a round get the same seed, and so the same arrival times.
         const line = await measure(
           herd,
           this.#client,

@@ -1,4 +1,7 @@
-/** Describes what the lab runs on: machine, kernel, Node.js and our own commit. Also says which strategies cannot run here. */
+/**
+ * Describes the environment of a run (machine, kernel, Node.js, preforkd commit), and detects which
+ * strategies it does not support.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -12,7 +15,7 @@ import { format, type RunLine } from './results.js'
 import type { StrategyName } from './strategies.js'
 import { listenOnLoopback, reservePort } from './system/loopback.js'
 
-/** The first record of a run. */
+/** Builds the first record of a run. */
 export function describeRun(options: RunLine['options']): RunLine {
   return {
     type: 'run',
@@ -32,7 +35,7 @@ export function describeRun(options: RunLine['options']): RunLine {
 }
 
 function commitOf(): string | null {
-  // An installed package has no .git. A repository around it belongs to another project.
+  // An installed package has no .git, and an enclosing repository would be another project's.
   const root = packageFolder()
   if (!existsSync(join(root, '.git'))) return null
   const git = (...args: string[]) =>
@@ -45,7 +48,7 @@ function commitOf(): string | null {
   }
 }
 
-/** Why a strategy cannot run here; undefined if it can. */
+/** Returns why a strategy cannot run on this system, or undefined if it can. */
 export function whyUnavailable(strategy: StrategyName): string | undefined {
   switch (strategy) {
     case 'epollexclusive':
@@ -78,7 +81,7 @@ function whyNoReusePort(): string | undefined {
   }
 }
 
-/** node:net has this option from 22.12 and 23.1 on. Earlier versions ignore it. */
+/** node:net supports reusePort since 22.12 and 23.1. Earlier versions silently ignore it. */
 export function whyNoClusterReusePort(version: string): string | undefined {
   const [major = 0, minor = 0] = version.split('.').map(Number)
   if (major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12)) return undefined

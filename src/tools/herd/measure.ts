@@ -1,4 +1,6 @@
-/** Makes one measurement: warms up, reads the counters, runs the load, and reads the counters again. */
+/**
+ * Takes one measurement: warms up, reads the counters, runs the load, and reads the counters again.
+ */
 
 import { availableParallelism } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -21,7 +23,7 @@ import { tooShared } from './show/busy.js'
 import { spreadOf } from './statistics/fairness.js'
 import { type StrategyName, strategyOf } from './strategies.js'
 
-/** What to measure. */
+/** The parameters of one measurement. */
 export interface Wanted {
   readonly strategy: StrategyName
   readonly shape: ShapeName
@@ -34,25 +36,22 @@ export interface Wanted {
   readonly seed: number
 }
 
-/**
- * How long to load the kids before the counters are read: at least this many milliseconds, and this part of the
- * measurement.
- */
+/** The warm-up lasts `warmUpFraction` of the measurement, but at least this long. */
 const leastWarmUp = 150
 const warmUpPart = 0.2
-/** How long, in milliseconds, kids that were woken for nothing have to go back to sleep. */
+/** How long to let kids go back to sleep after a spurious wakeup. */
 const settling = 10
 /**
- * How often, in milliseconds, to read the length of the backlog: five times while a connection of `stall` holds its kid.
- * This does not disturb kids or parent, because TCP_INFO of the listener is read here. Each look costs 0.1 to 0.2 ms of
- * CPU, nearly all of it for the timer of Node.js, so 1 to 2 % of a core. Looking twice as often, or never, changed the
- * counts, p50 and p99 of `trickle` by no more than noise.
+ * Interval for sampling the backlog: five samples while a `stall` connection holds its kid. This
+ * process reads TCP_INFO itself, so it does not disturb the kids or the parent. Each sample costs
+ * 0.1 to 0.2 ms of CPU, nearly all for the Node.js timer, which is 1 to 2 % of a CPU. Sampling
+ * twice as often, or never, changed the counts, p50 and p99 of `trickle` by no more than noise.
  */
 const queueBeat = 10
-/** If the client used more than this part of a core, the client was the limit. */
+/** If the client used more than this fraction of a CPU, it was the bottleneck. */
 const tooBusy = 0.9
 
-/** Everything that is read before and after a load. */
+/** A snapshot of all counters, taken before and after a load. */
 interface Reading {
   readonly kids: Cost
   readonly parent: Cost
@@ -61,13 +60,16 @@ interface Reading {
   readonly waits: number
   readonly overflows: number
   readonly drops: number
-  /** Busy seconds of all cores, and of our own process. */
+  /** System-wide busy CPU time, in seconds. */
   readonly busy: number
   readonly ours: number
   readonly at: number
 }
 
-/** Measures a herd that is ready. @throws KidError if a process ends; the signal's reason */
+/**
+ * Measures a herd that is ready.
+ * @throws KidError if a process exits, or the signal's abort reason
+ */
 export async function measure(
   herd: Herd,
   client: ClientProcess,
@@ -130,8 +132,8 @@ export async function measure(
 }
 
 /**
- * Loads a server until Node.js has compiled its code in every kid. The lab's own kids have too little code for that to
- * matter.
+ * Puts load on a real server until the JIT has warmed up in every kid. The lab's own kids have too
+ * little code to need this.
  */
 export async function warmServer(
   herd: Herd,
@@ -159,7 +161,7 @@ function read(herd: Herd, threads: 'main' | 'all'): Reading {
   }
 }
 
-/** The part of all cores that was used neither by the lab nor by what it measures. */
+/** The fraction of all CPUs that was used by processes unrelated to the lab. */
 function othersShare(before: Reading, after: Reading, clientSeconds: number): number {
   const spent = (of: (reading: Reading) => number | null) => Number(of(after)) - Number(of(before))
   const herd = (spent(({ kids }) => kids.cpuNs) + spent(({ parent }) => parent.cpuNs)) / 1e9
@@ -197,7 +199,7 @@ function perConnection(
   }
 }
 
-/** Sentences on what makes the figures doubtful. */
+/** Returns a warning for each condition that makes the measurement unreliable. */
 export function warningsOf(figures: {
   readonly overflows: number
   readonly drops: number

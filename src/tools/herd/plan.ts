@@ -1,11 +1,11 @@
-/** Decides what is measured in which order, and estimates how long it takes. Pure. */
+/** Plans which measurements run in which order, and estimates their duration. Pure. */
 
 import type { RunLine } from './results.js'
 import { type ShapeName, sweepKids } from './shapes.js'
 import { randomFrom, shuffle } from './statistics/random.js'
 import { baseline, type StrategyName } from './strategies.js'
 
-/** Kids that are started once, and the shapes that they are measured with. */
+/** A unit of work: one herd that is started once and then measured under each of the shapes. */
 export interface Unit {
   readonly round: number
   readonly strategy: StrategyName
@@ -18,12 +18,13 @@ type Options = Pick<
   'kids' | 'rounds' | 'seconds' | 'shapes' | 'strategies' | 'seed' | 'quick'
 >
 
-/** A quick run may end before all had their turn, but a comparison needs these. */
+/** A quick run may end before every strategy has run, but a comparison needs these two. */
 const needed: readonly StrategyName[] = [baseline, 'preforkd']
 
 /**
- * All units, round by round. For each number of kids in a round, the strategies come in a random order. So if the machine
- * becomes slower, it does for all of them. Only a quick run begins with those that are needed.
+ * Lists all units, round by round. Within a round and kid count, the strategies are shuffled, so
+ * that drift in machine speed affects them equally. A quick run starts with the essential
+ * strategies.
  */
 export function unitsOf(options: Options): Unit[] {
   const random = randomFrom(options.seed)
@@ -56,16 +57,16 @@ function shapesByKids({ kids, shapes }: Options): [number, ShapeName[]][] {
   return [...sizes].sort(([a], [b]) => a - b)
 }
 
-/** First estimates, in milliseconds: to start and end a kid, and for a measurement beyond its own time. */
+/** Initial estimates: the time to start and stop a kid, and the overhead of a measurement. */
 const perKid = 60
 const perMeasurement = 350
 
-/** Estimates how long a unit takes, in milliseconds. */
+/** Estimates how long a unit takes. */
 export function durationOf({ kids, shapes }: Unit, seconds: number): number {
   return 200 + kids * perKid + shapes.length * (seconds * 1000 + perMeasurement)
 }
 
-/** Estimates the milliseconds left. The estimate is corrected by the time that the finished units really took. */
+/** Estimates the remaining time, scaled by how long the finished units actually took. */
 export function timeLeft(
   done: readonly Unit[],
   rest: readonly Unit[],

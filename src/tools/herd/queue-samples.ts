@@ -1,14 +1,14 @@
-/** Reduces many samples of a backlog to as many as measurements store and plots can show. Pure. */
+/** Downsamples backlog readings to the number that a record stores and a plot can show. Pure. */
 
-/** [milliseconds since the start, connections that wait]. */
+/** [milliseconds since the start, connections in the backlog]. */
 export type QueueSample = readonly [ms: number, depth: number]
 
-/** The largest number of samples in a measurement: one for each column of a plot. */
+/** The maximum number of samples in a measurement: one per column of a plot. */
 export const MOST_SAMPLES = 200
 
 /**
- * Reduces the samples, which are in order of time, to at most `most`. Each group of neighbours becomes one sample: its
- * largest depth, at the time of its first. So a short peak stays visible.
+ * Reduces time-ordered samples to at most `maxSamples`. Each group of adjacent samples becomes one,
+ * with the group's first time and its largest depth, so that short peaks stay visible.
  */
 export function thinned(samples: readonly QueueSample[], most = MOST_SAMPLES): QueueSample[] {
   const together = Math.max(1, Math.ceil(samples.length / most))

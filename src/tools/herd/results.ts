@@ -1,117 +1,126 @@
-/** The records of the lab, one for each line of results.jsonl. Measurements write them, reports read them. */
+/**
+ * The record types of results.jsonl, one record per line. Measurements write them and reports read
+ * them.
+ */
 
 import type { QueueSample } from './queue-samples.js'
 import type { ShapeName } from './shapes.js'
 import type { StrategyName } from './strategies.js'
 
-/** Any line of the file. The first describes the run. The others are in the order of measurement. */
+/** Any line of the file. The first describes the run; the others are in measurement order. */
 export type ResultLine = RunLine | MeasurementLine | UnavailableLine | TimelineLine
 
-/** The version of these records. When to raise it is in docs/dev/contributing.md. */
+/** The version of the record format. docs/dev/contributing.md explains when to increment it. */
 export const format = 1
 
-/** What was run, and on which machine. */
+/** The options and the environment of a run. */
 export interface RunLine {
   readonly type: 'run'
-  /** Missing in the first release, whose records are otherwise the same. */
+  /** Absent in files from the first release, whose records are otherwise the same. */
   readonly format?: number | undefined
   /** The version of preforkd. */
   readonly version: string
   /** ISO 8601. */
   readonly startedAt: string
   readonly machine: { readonly cpu: string; readonly cores: number; readonly memoryBytes: number }
-  /** In the form of `uname -sr`: `Linux 6.18.44`. */
+  /** As printed by `uname -sr`, such as `Linux 6.18.44`. */
   readonly kernel: string
-  /** `v20.20.2`. */
+  /** The Node.js version, such as `v20.20.2`. */
   readonly node: string
-  /** null outside a git checkout. Ends in `+` if files were changed since the commit. */
+  /** null outside a git checkout. Ends in `+` if there were uncommitted changes. */
   readonly commit: string | null
   readonly options: {
-    /** The numbers of kids for every shape except `sweep`. */
+    /** The kid counts for every shape except `sweep`. */
     readonly kids: readonly number[]
     readonly rounds: number
-    /** How long a measurement lasts, in seconds, without its warm-up. */
+    /** The duration of each measurement, excluding warm-up. */
     readonly seconds: number
     readonly shapes: readonly ShapeName[]
-    /** The strategies that can run here. Each of the others has a line of its own. */
+    /** The strategies that this system supports. Each of the others gets an `unavailable` line. */
     readonly strategies: readonly StrategyName[]
-    /** Clients in a closed loop, for `saturate`. */
+    /** The number of closed-loop clients for `saturate`. */
     readonly clients: number
-    /** Connections a second, for `open` and `stall`. */
+    /** Connections per second for `open` and `stall`. */
     readonly rate: number
-    /** The seed for the order of strategies and for the arrivals. */
+    /** Seeds the order of strategies and the arrival times. */
     readonly seed: number
     readonly quick: boolean
   }
 }
 
 /**
- * One measurement of one strategy with one load shape. null means that a figure is not known: servers of Node.js do not
- * report how often they wait or accept in vain, and without schedstat there is no CPU in nanoseconds.
+ * One measurement of one strategy under one load shape. null means unknown: Node.js servers do not
+ * report their waits and empty accepts, and CPU times need the kernel's schedstat.
  */
 export interface MeasurementLine {
   readonly type: 'measurement'
-  /** Counted from 1. */
+  /** The round number, starting at 1. */
   readonly round: number
-  /** The measurement's place in the run, counted from 1. */
+  /** The position of this measurement in the run, starting at 1. */
   readonly order: number
   readonly strategy: StrategyName
   readonly shape: ShapeName
   readonly kids: number
-  /** How long the load really took. */
+  /** The actual duration of the load. */
   readonly seconds: number
-  /** Connections that were answered. */
+  /** The number of connections that got a response. */
   readonly connections: number
-  /** Connections that were refused, reset, or not answered in time. */
+  /** The number of connections that were refused, reset or timed out. */
   readonly failed: number
   readonly perSecond: number
   /**
-   * From connect to answer. For `open` and `stall`, from the time at which the connection should have begun. For `stall`,
-   * only light connections count. For `saturate`, it says no more than perSecond.
+   * Time from connect to response. For `open` and `stall` it counts from the scheduled start of the
+   * connection, and for `stall` only light connections are included. For `saturate` it adds nothing
+   * to perSecond.
    */
   readonly latencyUs: Percentiles
-  /** [microseconds, connections], the smallest first, exact to 1.6 %. latencyUs was read from this. */
+  /** [microseconds, connections] in ascending order, accurate to 1.6 %. The source of latencyUs. */
   readonly histogram: readonly (readonly [us: number, count: number])[]
   readonly perConnection: PerConnection
-  /** How many connections each kid had. */
+  /** The number of connections that each kid accepted. */
   readonly kidsAccepted: readonly number[]
-  /** Jain's index of kidsAccepted: 1 if all kids had the same, 1/kids if one kid had everything. */
+  /**
+   * Jain's fairness index of kidsAccepted: 1 for an even split, 1/kids if one kid got everything.
+   */
   readonly jain: number
-  /** Jain's index for a fair random split: n / (n + kids - 1). */
+  /** The expected Jain's index of a uniformly random split: n / (n + kids - 1). */
   readonly jainExpected: number
-  /** The part (0 to 1) of all connections that went to the busiest kid. */
+  /** The fraction (0 to 1) of all connections that went to the busiest kid. */
   readonly largestShare: number
-  /** Kids without any connection. */
+  /** The number of kids that got no connection. */
   readonly neverUsed: number
-  /** Only for `burst`. */
+  /** null unless the shape is `burst`. */
   readonly drain: Drain | null
   /**
-   * How many connections waited, in the backlogs of all listeners together. At most 200 samples, each the largest depth in
-   * its part of the time. Empty if the server opens its own listener.
+   * The total backlog of all listeners over time: at most 200 samples, each the peak of its
+   * interval. Empty if the server opens its own listener.
    */
   readonly queueDepth: readonly QueueSample[]
   /** ListenOverflows and ListenDrops in this machine's network namespace during the measurement. */
   readonly overflows: number
   readonly drops: number
-  /** The part (0 to 1) of all cores that other programs had. Missing in the first releases. */
+  /**
+   * The fraction (0 to 1) of all CPUs that other programs used. Absent in files from early
+   * releases.
+   */
   readonly others?: number | undefined
   readonly client: {
     readonly cpuUsPerConnection: number
-    /** The client's CPU as a part of one core. */
+    /** The client's CPU usage as a fraction of one CPU. */
     readonly busy: number
-    /** The client was busy for more than 0.9 of a core, so the client was the limit. */
+    /** The client used more than 90 % of a CPU, so it was the bottleneck. */
     readonly saturated: boolean
   }
   /**
-   * Which threads count for switches, CPU and run-queue delay. `main`: the lab's kids need only their main thread. `all`:
-   * servers of Node.js.
+   * Which threads are included in context switches, CPU time and run queue delay: `main` for the
+   * lab's kids, which use only their main thread, and `all` for Node.js servers.
    */
   readonly threads: 'main' | 'all'
-  /** Plain sentences on what makes the figures doubtful. */
+  /** Human-readable reasons why this measurement may be unreliable. */
   readonly warnings: readonly string[]
 }
 
-/** In microseconds; null if no connection was answered. */
+/** Latency percentiles in microseconds; null if no connection got a response. */
 export interface Percentiles {
   readonly p50: number | null
   readonly p90: number | null
@@ -120,35 +129,44 @@ export interface Percentiles {
   readonly max: number | null
 }
 
-/** Sums over all kids, or of the parent, divided by the answered connections. */
+/** Totals of all kids, or of the parent, divided by the number of served connections. */
 export interface PerConnection {
   /** Accepts that found no connection. */
   readonly emptyAccepts: number | null
-  /** How often the wait returned: accept, poll, epoll_wait, the lock, or the read of an order. */
+  /**
+   * The number of returns from the blocking call: accept, poll, epoll_wait, flock, or reading an
+   * order.
+   */
   readonly waits: number | null
-  /** Voluntary switches are wakeups by the kernel. Some return nothing to the kid, which sleeps on in the kernel. */
+  /**
+   * Voluntary context switches count wakeups, including those after which the kid goes back to
+   * sleep without leaving the kernel.
+   */
   readonly kidSwitchesVoluntary: number
   readonly kidSwitchesInvoluntary: number
-  /** 0 if the kids need no parent to get connections. Then all figures of the parent are 0. */
+  /** This and all other parent values are 0 if the strategy has no parent. */
   readonly parentSwitchesVoluntary: number
   readonly parentSwitchesInvoluntary: number
   readonly kidCpuUs: number | null
   readonly parentCpuUs: number | null
-  /** How many microseconds they were ready to run but waited for a core. */
+  /** Run queue delay: time spent runnable but waiting for a CPU. */
   readonly kidRunDelayUs: number | null
   readonly parentRunDelayUs: number | null
 }
 
-/** How quickly bursts were answered. */
+/** How quickly bursts were served. */
 export interface Drain {
   readonly bursts: number
-  /** Milliseconds from the first connect of a burst to its last reply, over all bursts. */
+  /** Time from the first connect of a burst to its last reply, as percentiles over all bursts. */
   readonly lastReplyMs: { readonly p50: number; readonly p90: number; readonly max: number }
-  /** [milliseconds since the start of the burst, connections answered until then]: the median over all bursts. */
+  /**
+   * [milliseconds since the burst started, connections served so far], as the median over all
+   * bursts.
+   */
   readonly curve: readonly (readonly [ms: number, answered: number])[]
 }
 
-/** A strategy that cannot run here, and why. */
+/** A strategy that could not run on this system, and the reason. */
 export interface UnavailableLine {
   readonly type: 'unavailable'
   readonly strategy: StrategyName
@@ -156,16 +174,18 @@ export interface UnavailableLine {
 }
 
 /**
- * Which kids the kernel woke for each connection, while all kids were idle and connections came one after another. At most
- * one for each strategy. Measured by the switches of each kid, so it includes kids that slept on in the kernel.
+ * Which kids the kernel woke for each connection, with all kids idle and one connection at a time.
+ * At most one such line per strategy. It is derived from each kid's context switches, so it
+ * includes kids that went back to sleep without leaving the kernel.
  */
 export interface TimelineLine {
   readonly type: 'timeline'
   readonly strategy: StrategyName
   readonly kids: number
   /**
-   * `kid` counts from 0. `us` is when the connection began, counted from the first one; all wakes of a connection have the
-   * same. `got` is 1 if the kid got the connection, 0 if it woke in vain. In order of us, then of kid.
+   * `kid` starts at 0. `us` is the connection's start relative to the first connection, and is the
+   * same for all its wakeups. `got` is 1 if the kid accepted the connection and 0 for a spurious
+   * wakeup. Sorted by `us`, then by `kid`.
    */
   readonly wakes: readonly (readonly [kid: number, us: number, got: 0 | 1])[]
 }

@@ -1,12 +1,12 @@
-/** The load shapes of the lab: their names, and what each one shows. */
+/** The load shapes (traffic patterns) of the lab, and what each one shows. */
 
 export interface Shape {
   readonly name: string
-  /** A few words for tables and plots. */
+  /** A short description for tables and plots. */
   readonly meaning: string
 }
 
-// biome-ignore format: one a line
+// biome-ignore format: one shape per line
 export const shapes = [
   { name: 'trickle', meaning: 'one connection at a time, 2 ms between them, all kids idle: the herd at its purest' },
   { name: 'open', meaning: 'Poisson arrivals at a fixed rate, latency from the intended time' },
@@ -20,8 +20,8 @@ export type ShapeName = (typeof shapes)[number]['name']
 
 export const shapeNames: readonly ShapeName[] = shapes.map(({ name }) => name)
 
-/** The numbers of kids in the sweep. */
+/** The kid counts that the `sweep` shape runs with. */
 export const sweepKids: readonly number[] = [1, 2, 4, 8, 16, 32, 64]
 
-/** The most kids that a strategy is measured with. */
+/** The maximum number of kids in a measurement. */
 export const MOST_KIDS = 64

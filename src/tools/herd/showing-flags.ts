@@ -1,14 +1,20 @@
-/** The flags of `preforkd herd report` and `preforkd herd watch`. Values stay text until `herd-showing.ts` reads them. */
+/**
+ * Defines the flags of `preforkd herd report` and `preforkd herd watch`. Their values stay strings
+ * until `view-commands.ts` parses them.
+ */
 
 import { Command } from 'commander'
 import { UsageError } from '../../errors.js'
 
-/** What to show. */
+/** The subcommand that the user chose, with its raw arguments. */
 export type Showing =
   | { readonly show: 'report'; readonly file: string; readonly out?: string | undefined }
   | { readonly show: 'watch'; readonly pid: string; readonly seconds?: string | undefined }
 
-/** Makes both subcommands of `herd`. `onShowing` gets what to show. */
+/**
+ * Creates the `report` and `watch` subcommands of `herd`. `onRequest` receives the parsed
+ * arguments.
+ */
 export function showingCommands(onShowing: (showing: Showing) => void): Command[] {
   const report = new Command('report')
     .description('Regenerate the report of a run from its results.jsonl.')

@@ -1,4 +1,7 @@
-/** `preforkd herd report` draws results again; `preforkd herd watch` shows what a running server does. */
+/**
+ * `preforkd herd report` renders a report from saved results, and `preforkd herd watch` monitors a
+ * running server.
+ */
 
 import { dirname } from 'node:path'
 import { exitCodes, UsageError } from '../../errors.js'
@@ -7,7 +10,7 @@ import { writeReport } from './show/write-report.js'
 import type { Showing } from './showing-flags.js'
 import { watch } from './watch/watch.js'
 
-/** Shows it. Resolves to the exit code. Throws UsageError, SystemError. */
+/** Runs the subcommand and resolves to the exit code. Throws UsageError or SystemError. */
 export async function runShowing(showing: Showing): Promise<number> {
   if (showing.show === 'report') {
     const { file, out = dirname(file) } = showing
@@ -28,7 +31,7 @@ async function watchServer(pid: number, seconds: number): Promise<void> {
   const end = () => ended.abort()
   process.on('SIGINT', end).on('SIGTERM', end)
   const { stdout } = process
-  // The reader has closed the pipe, as `head` does.
+  // EPIPE: the reader has closed the pipe, as `head` does.
   stdout.on('error', end)
   try {
     await watch(pid, {
@@ -42,7 +45,7 @@ async function watchServer(pid: number, seconds: number): Promise<void> {
   }
 }
 
-/** The largest pid of the kernel. */
+/** PID_MAX_LIMIT on Linux. */
 const mostPid = 4_194_304
 
 function pidOf(text: string): number {

@@ -3,16 +3,17 @@
 /** One way to share a listener. */
 export interface Strategy {
   readonly name: string
-  /** A few words for tables and plots. */
+  /** A short description for tables and plots. */
   readonly meaning: string
   /**
-   * `lab`: a plain blocking kid with bare system calls; these strategies differ only in which kids wake. `server`: a
-   * program that people really use, with Node.js around each connection. Compare servers only with servers.
+   * `lab`: a minimal blocking kid on raw system calls; these strategies differ only in which kids
+   * wake. `server`: a real server, with the overhead of Node.js on each connection. The two kinds
+   * are not comparable.
    */
   readonly kind: 'lab' | 'server'
 }
 
-// biome-ignore format: one a line
+// biome-ignore format: one strategy per line
 export const strategies = [
   { name: 'accept', kind: 'lab', meaning: 'every kid blocks in accept' },
   { name: 'poll', kind: 'lab', meaning: 'every kid waits with poll, then accepts' },
@@ -32,10 +33,9 @@ export type StrategyName = (typeof strategies)[number]['name']
 
 export const strategyNames: readonly StrategyName[] = strategies.map(({ name }) => name)
 
-/** The strategy that the ratios of the others refer to. */
+/** The strategy that the others are compared with. */
 export const baseline: StrategyName = 'accept'
 
-/** Finds a strategy by its name. */
 export function strategyOf(name: StrategyName): Strategy {
   return strategies.find((strategy) => strategy.name === name) as Strategy
 }

@@ -1,4 +1,7 @@
-/** The lab's tables for a terminal: one for each shape and number of kids. The cost of the herd comes first. Pure. */
+/**
+ * Formats the lab's results as terminal tables, one per shape and kid count. The columns that show
+ * the cost of a thundering herd come first. Pure.
+ */
 
 import { aligned, barOf } from '../../columns.js'
 import type { ResultLine, RunLine } from './results.js'
@@ -22,7 +25,7 @@ interface Column {
   readonly text: (cell: Cell) => string
 }
 
-/** The main figure of a shape. It is shown with its range and as a ratio to the baseline. */
+/** The main metric of a shape, shown with its range and as a ratio to the baseline. */
 interface Headline {
   readonly title: string
   readonly metric: Metric
@@ -40,13 +43,13 @@ const headlines: Readonly<Record<Cell['shape'], Headline>> = {
   burst: { title: 'last reply ms (range)', metric: metrics.lastReply },
 }
 
-/** Returns the tables for everything that was measured. */
+/** Formats the tables for all measurements. */
 export function formatTables(lines: readonly ResultLine[]): string {
   const run = lines.find((line) => line.type === 'run')
   const cells = cellsOf(lines)
   const groups = new Map<string, Cell[]>()
   for (const cell of cells) {
-    // The sweep is one table, because it shows how a figure grows with the number of kids.
+    // The sweep gets a single table, to show how the metric grows with the number of kids.
     const key = cell.shape === 'sweep' ? 'sweep' : `${cell.shape} ${cell.kids}`
     groups.set(key, [...(groups.get(key) ?? []), cell])
   }
@@ -66,7 +69,10 @@ export function formatTables(lines: readonly ResultLine[]): string {
   ].join('\n\n')
 }
 
-/** Names machine, kernel, Node.js, commit and seed. Figures mean nothing without them. */
+/**
+ * Formats the header with machine, kernel, Node.js, commit and seed, which readers need to
+ * interpret the numbers.
+ */
 export function formatRun({ machine, kernel, node, commit, version, options }: RunLine): string {
   const gigabytes = (machine.memoryBytes / 2 ** 30).toFixed(0)
   const ours = commit === null ? `preforkd ${version}` : `preforkd ${version} at ${commit}`
@@ -87,7 +93,8 @@ function formatGroup(group: readonly Cell[], cells: readonly Cell[]): string {
   ]
   return [
     `${shape}, ${kids} ${kids === 1 ? 'kid' : 'kids'}: ${meaning}`,
-    // Two tables: Node.js around each connection costs more than the differences between the lab's strategies.
+    // Separate tables, because the overhead of Node.js exceeds the differences between the lab's
+    // strategies.
     ...kinds.filter(({ length }) => length > 0).map((kind) => align(columnsOf(kind, cells), kind)),
   ].join('\n')
 }
@@ -103,7 +110,8 @@ function columnsOf(group: readonly Cell[], cells: readonly Cell[]): Column[] {
     ...(lab ? [{ title: 'empty', text: of((line) => line.perConnection.emptyAccepts) }] : []),
     ...(lab ? [{ title: 'waits', text: of((line) => line.perConnection.waits) }] : []),
     { title: 'CPU us', text: cpu },
-    // In a closed loop, p50 is only clients divided by conn/s. In a burst, the last reply says more.
+    // In a closed loop, p50 is just clients divided by conn/s. For a burst, the last reply is more
+    // telling.
     ...(shape === 'saturate' || shape === 'burst'
       ? []
       : [{ title: 'p50 us', text: of(metrics.p50) }]),
@@ -124,7 +132,7 @@ function columnsOf(group: readonly Cell[], cells: readonly Cell[]): Column[] {
   ]
 }
 
-/** One row for each strategy, one column for each number of kids. */
+/** Formats the sweep with one row per strategy and one column per kid count. */
 function formatSweep(group: readonly Cell[]): string {
   const sizes = [...new Set(group.map(({ kids }) => kids))].sort((a, b) => a - b)
   const rows = [...new Set(group.map(({ strategy }) => strategy))]
@@ -149,7 +157,7 @@ function align(columns: readonly Column[], cells: readonly Cell[]): string {
     columns.map(({ title }) => title),
     ...cells.map((cell) => columns.map(({ text }) => text(cell))),
   ]
-  // Names and bars are aligned left, figures right.
+  // Left-align names and sparklines, and right-align numbers.
   const lines = aligned(rows, (at) => at > 0 && at < columns.length - 1)
   return lines.map((line) => `  ${line}`).join('\n')
 }
@@ -196,7 +204,9 @@ function percent(summary: Summary | null): string {
   return summary === null ? '' : `${Math.round(summary.median * 100)}%`
 }
 
-/** More than three digits would not be true. */
+/**
+ * Formats about three significant digits, because the measurements are no more precise than that.
+ */
 function digits(value: number | undefined): string {
   if (value === undefined) return '-'
   if (value === 0) return '0'
@@ -204,7 +214,10 @@ function digits(value: number | undefined): string {
   return value.toFixed(Math.abs(value) >= 10 ? 1 : 2)
 }
 
-/** One bar for each kid, over all rounds, relative to the busiest kid. A blank if it had no connection. */
+/**
+ * One bar per kid, summed over all rounds and scaled to the busiest kid. A space if the kid got no
+ * connection.
+ */
 export function sparkline({ rounds }: Cell): string {
   const sums = (rounds[0]?.kidsAccepted ?? []).map((_, kid) =>
     rounds.reduce((sum, line) => sum + (line.kidsAccepted[kid] ?? 0), 0),
@@ -213,10 +226,13 @@ export function sparkline({ rounds }: Cell): string {
   return sums.map((sum) => (sum === 0 ? ' ' : barOf(sum / most))).join('')
 }
 
-/** A warning names at most this many places. If there are more, it only gives their number. */
+/** A warning lists the affected measurements only if there are at most this many. */
 const mostPlaces = 6
 
-/** Each warning once, as it first appeared, and where it holds. Its numbers may differ from round to round. */
+/**
+ * Lists each warning once, with the measurements that it affects. Warnings that differ only in
+ * their numbers are merged.
+ */
 function notes(lines: readonly ResultLine[]): string[] {
   const found = new Map<string, { warning: string; places: string[] }>()
   const measured = lines.filter((line) => line.type === 'measurement')

@@ -1,4 +1,7 @@
-/** Records which kids the kernel wakes: makes connections one after another, and reads the switches of every kid. */
+/**
+ * Records which kids the kernel wakes up. It makes one connection at a time and reads every kid's
+ * context switch count after each.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../system/descriptors.js'
@@ -9,14 +12,14 @@ import type { StrategyName } from './strategies.js'
 
 const mostConnections = 40
 const mostWakes = 2_000
-/** Kids that did not wake for so many milliseconds sleep. On a busy machine some wake late. */
+/** A kid that has not woken for this long counts as asleep. On a busy machine some wake late. */
 const settling = 4
-/** How often to look for that at most. Some kids also wake for other reasons. */
+/** Limits the wait for all kids to sleep, because some kids also wake for other reasons. */
 const mostLooks = 25
-/** How long, in microseconds, an answer may take. */
+/** How long to wait for a response. */
 const patience = 2_000_000
 
-/** Records the wakes of an idle herd. */
+/** Records the wakeups of an idle herd. */
 export async function recordTimeline(
   herd: Herd,
   strategy: StrategyName,
@@ -48,7 +51,10 @@ export async function recordTimeline(
   return { type: 'timeline', strategy, kids: kidPids.length, wakes }
 }
 
-/** Looks until no kid has woken in between, so that what a connection has caused is not taken for the next one's. */
+/**
+ * Polls until no kid has woken between two readings, so that one connection's wakeups are not
+ * attributed to the next.
+ */
 async function asleep<Look extends { readonly switches: number }>(
   look: () => Look[],
 ): Promise<Look[]> {
@@ -63,14 +69,14 @@ async function asleep<Look extends { readonly switches: number }>(
   return last
 }
 
-/** Makes one connection without work. A failure leaves a gap in the picture. */
+/** Makes one light request. A failure leaves a gap in the timeline. */
 function exchange(port: number): void {
   const fd = connect('127.0.0.1', port)
   if (fd < 0) return
   resetOnClose(fd)
   const answer = Buffer.alloc(1)
   writeText(fd, '\0')
-  // First the answer, then the end.
+  // Read the response, then EOF.
   for (let i = 0; i < 2; i++) {
     if (poll(Int32Array.of(fd), patience) <= 0 || read(fd, answer) <= 0) break
   }

@@ -1,4 +1,6 @@
-/** Runs a load client as a process of its own. The lab and every bench send it one load after another. */
+/**
+ * Runs a load client in a separate process. The lab and the benchmarks send it one load at a time.
+ */
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,24 +10,30 @@ import { InternalError } from '../../../errors.js'
 import { builtFile } from '../../../package.js'
 import { connectionLimit, type LabLoad, type LabLoadResult } from './lab-load.js'
 
-/** The client has ended or does not answer, so nothing more can be measured. */
+/** The load client has exited or timed out, so no further measurement is possible. */
 export class ClientGone extends InternalError {}
 
 const never = new AbortController().signal
 
-/** A program that answers each message with one. It serves a whole run: a client that has just started is slow. */
+/**
+ * A child process that replies to each IPC message. It is reused for a whole run, because a freshly
+ * started client is slow.
+ */
 export class AskedProcess {
   readonly #process: ChildProcess
 
-  /** `execArgv` are flags of Node.js that the program needs. */
+  /** `execArgv` holds the Node.js flags that the program needs. */
   constructor(program: URL, execArgv: readonly string[] = []) {
-    // An empty environment and no other flags, so that the caller's own settings do not change what is measured. Keys
-    // typed at the terminal are for the caller, not for the client.
+    // Do not inherit the environment or flags, so that the caller's settings cannot affect the
+    // measurement. Detach the client so that Ctrl-C reaches only the caller.
     const env = { PATH: process.env.PATH }
     this.#process = fork(fileURLToPath(program), { execArgv: [...execArgv], env, detached: true })
   }
 
-  /** Asks, one question at a time. @throws ClientGone, also when the answer takes so long; or the signal's reason */
+  /**
+   * Sends a message and waits for the reply, one at a time. @throws LoadClientError on exit or
+   * timeout, or the signal's abort reason
+   */
   async ask(question: object, milliseconds: number, signal: AbortSignal = never): Promise<unknown> {
     signal.throwIfAborted()
     const over = new AbortController()
@@ -47,7 +55,7 @@ export class AskedProcess {
     }
   }
 
-  /** Ends the client at once. Resolves when it is reaped. */
+  /** Kills the client and resolves when it has been reaped. */
   async stop(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return
     const ended = once(this.#process, 'exit')
@@ -56,13 +64,13 @@ export class AskedProcess {
   }
 }
 
-/** The lab's client: its connections are all new, and cost it little. */
+/** The lab's load client. It opens a new connection for each request, at little CPU cost. */
 export class ClientProcess extends AskedProcess {
   constructor() {
     super(pathToFileURL(builtFile('herd/lab-client.js')))
   }
 
-  /** Makes a load. One at a time. @throws ClientGone, or the signal's reason */
+  /** Generates one load at a time. @throws LoadClientError, or the signal's abort reason */
   make(load: LabLoad, signal?: AbortSignal): Promise<LabLoadResult> {
     const milliseconds = load.milliseconds + 2 * connectionLimit
     return this.ask(load, milliseconds, signal) as Promise<LabLoadResult>

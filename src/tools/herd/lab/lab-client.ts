@@ -1,4 +1,7 @@
-/** The load client: a process with one loop over system calls, so that it needs little CPU beside what it measures. */
+/**
+ * The load client. It is a single loop over raw system calls, so that it takes little CPU away from
+ * the server being measured.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../../system/descriptors.js'
@@ -13,9 +16,9 @@ import { connectionLimit, type LabLoad, type LabLoadResult, MOST_OPEN } from './
 
 const EAGAIN = negated('EAGAIN')
 const loopback = '127.0.0.1'
-/** The longest wait, in microseconds, before the clock is read again. */
+/** The longest wait before timeouts are checked again. */
 const beat = 20_000
-/** If a connection is not established yet, how long to wait, in microseconds, before its request is tried again. */
+/** How long to wait before retrying the request on a connection that is not established yet. */
 const patienceToSend = 500
 
 interface Connection {
@@ -27,7 +30,7 @@ interface Connection {
   answered: boolean
 }
 
-/** Makes the load. Blocks the whole process until it is done. */
+/** Generates the load. Blocks the whole process until it is done. */
 export function makeLoad(load: LabLoad): LabLoadResult {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)
@@ -67,7 +70,8 @@ export function makeLoad(load: LabLoad): LabLoadResult {
       unsent.delete(connection)
       if (addToEpoll(epoll, connection.fd, false) < 0) end(connection, false)
     } else if (sent === EAGAIN) {
-      // Not established yet. On loopback this means that the backlog is full; the kernel tries again.
+      // Not established yet. On loopback this means that the backlog is full, and the kernel will
+      // retry the handshake.
       unsent.add(connection)
     } else end(connection, false)
   }
@@ -75,7 +79,7 @@ export function makeLoad(load: LabLoad): LabLoadResult {
   const end = (connection: Connection, ok: boolean) => {
     open.delete(connection.fd)
     unsent.delete(connection)
-    // When a descriptor is closed, the epoll forgets it.
+    // Closing the file descriptor also removes it from the epoll instance.
     close(connection.fd)
     if (ok) answered++
     else failed++
@@ -91,7 +95,7 @@ export function makeLoad(load: LabLoad): LabLoadResult {
       if (!connection.works || load.workPart === 1) latencies.add(now - connection.intended)
       bursts.answered(connection.intended, now)
     } else if (bytes === 0) end(connection, connection.answered)
-    // Some servers close with a reset after the answer. That is no failure.
+    // Some servers close with an RST after the response, which is not a failure.
     else if (bytes !== EAGAIN) end(connection, connection.answered)
   }
 
@@ -140,7 +144,8 @@ function microseconds(): number {
 }
 
 if (process.send !== undefined) {
-  // The lab forked this process without the launcher, so it must ask for the signal itself. It then ends when the lab does.
+  // The lab forks this process without the launcher, so it sets its own parent-death signal in
+  // order to exit with the lab.
   setParentDeathSignal('SIGKILL')
   setTimerSlack(1_000)
   process.on('message', (load: LabLoad) => process.send?.(makeLoad(load)))

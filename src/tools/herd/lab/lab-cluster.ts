@@ -1,4 +1,7 @@
-/** node:cluster for the lab: lab-cluster.js cluster-rr|cluster-none|cluster-reuseport KIDS [PORT]; 3 is the listener. */
+/**
+ * The lab's node:cluster server. Usage: lab-cluster.js cluster-rr|cluster-none|cluster-reuseport
+ * KIDS [PORT]. The listener is fd 3.
+ */
 
 import cluster from 'node:cluster'
 import { createServer } from 'node:net'
@@ -11,7 +14,7 @@ if (cluster.isPrimary) {
   let left = forked.length
   cluster.on('exit', () => {
     left--
-    // No kid may be missing during a measurement, so end them all.
+    // A measurement is invalid with a kid missing, so kill them all.
     process.exitCode = 1
     for (const kid of forked) kid.process.kill('SIGKILL')
     if (left === 0) process.exit()
@@ -21,7 +24,7 @@ if (cluster.isPrimary) {
   })
 } else {
   const { default: handle, setup } = await import('./lab-handler.js')
-  // The types of Node.js 20 do not know reusePort and fd here.
+  // The typings of Node.js 20 do not allow reusePort and fd here.
   const place: object =
     strategy === 'cluster-reuseport'
       ? { host: '127.0.0.1', port: Number(port), reusePort: true }

@@ -1,4 +1,7 @@
-/** The handler of the lab's servers. It does with a connection what the lab's own kids do. Loaded by preforkd's kids. */
+/**
+ * The connection handler for the real servers in the lab (preforkd and node:cluster). It serves a
+ * connection the same way as lab-kid.ts.
+ */
 
 import type { Socket } from 'node:net'
 import { sleep } from './calls.js'
@@ -8,14 +11,14 @@ const counts = openCounts(process.env.HERD_MEMORY ?? '')
 const kid = counts.claim()
 const start = counts.start(kid)
 
-/** Says that this kid is up. */
+/** Marks this kid as ready in shared memory. */
 export function setup(): void {
   counts.announce(kid)
 }
 
 export default function handle(socket: Socket): void {
   counts.cells[start + field.accepted] = counts.of(kid, 'accepted') + 1
-  // The client closes with a reset.
+  // Ignore ECONNRESET: the load client closes with an RST.
   socket.on('error', () => {})
   socket.once('data', (data) => {
     const work = data[0] as number

@@ -1,4 +1,7 @@
-/** A kid of the lab: a process with one blocking loop over system calls. Strategies differ only in who wakes. */
+/**
+ * A minimal kid for the lab: one loop over blocking system calls. The strategies differ only in how
+ * kids wait, and so in which of them wake up.
+ */
 
 import { openSync } from 'node:fs'
 import { close, poll, read, write } from '../../../system/descriptors.js'
@@ -26,7 +29,10 @@ const reply = Buffer.from('x')
 
 const EAGAIN = negated('EAGAIN')
 
-/** Returns a function that waits as the strategy does and then accepts. It returns a descriptor or a negated errno. */
+/**
+ * Returns a function that waits according to the strategy and then accepts. That function returns a
+ * file descriptor or a negated errno.
+ */
 function acceptAs(name: string): () => number {
   switch (name) {
     case 'accept':
@@ -55,7 +61,8 @@ function acceptAs(name: string): () => number {
       }
     }
     case 'flock': {
-      // Open the file again. A lock belongs to the open file description, and kids must not share one.
+      // Open the file separately: a flock belongs to the open file description, so each kid needs
+      // its own.
       const lock = openSync(memory, 'r+')
       return () => {
         check(lockWaiting(lock), 'flock')
@@ -69,7 +76,7 @@ function acceptAs(name: string): () => number {
     case 'queue':
       return () => {
         const bytes = check(read(commands, buffer), 'reading an order')
-        // The lab's parent is gone, and the lab is ending this kid too.
+        // EOF: the lab's parent has exited, so the lab is shutting down.
         if (bytes === 0) process.exit(0)
         woken()
         const fd = acceptBlocking(listener)
@@ -89,7 +96,10 @@ function woken(): void {
   count(field.waits)
 }
 
-/** Returns the result, or ends this kid. On a healthy system none of these calls fails. */
+/**
+ * Returns the result of a system call, or throws on any error except EINTR. None of these calls
+ * fails on a healthy system.
+ */
 function check(result: number, call: string): number {
   if (result < 0 && errnoName(result) !== 'EINTR') {
     throw new Error(`${call} failed with ${errnoName(result)}`)
@@ -102,9 +112,9 @@ function tell(what: number): void {
   check(write(statuses, buffer), 'writing a status')
 }
 
-/** Answers one connection. Its first byte says how many milliseconds of work to do. */
+/** Serves one connection. Its first byte is the number of milliseconds of simulated work. */
 function serve(fd: number): void {
-  // If the client has given up, these calls fail, and nothing needs to be done.
+  // These calls fail if the client has disconnected, which is safe to ignore.
   if (read(fd, buffer) === 1) {
     const work = buffer[0] as number
     if (work > 0) sleep(work * 1000)

@@ -1,58 +1,65 @@
-/** The load that the client must make, and its result. For the lab, also the load of each shape. Pure. */
+/**
+ * Describes a load for the load client and its result, and defines the load of each shape. Pure.
+ */
 
 import type { Drain, Percentiles } from '../results.js'
 import type { ShapeName } from '../shapes.js'
 import type { Histogram } from '../statistics/histogram.js'
 
-/** When connections begin. */
+/** Determines when connections start. */
 export type ArrivalPlan =
-  /** `clients` clients, each of which begins again `gapUs` after its last connection has ended. */
+  /**
+   * A closed loop of `clients` clients. Each reconnects `gapUs` after its last connection ended.
+   */
   | { readonly kind: 'loop'; readonly clients: number; readonly gapUs: number }
-  /** Poisson arrivals, `rate` a second. */
+  /** Poisson arrivals at `rate` connections per second. */
   | { readonly kind: 'poisson'; readonly rate: number }
-  /** `size` connections at once, and again `gapUs` after the last reply. */
+  /** Bursts of `size` connections. The next burst starts `gapUs` after the last reply. */
   | { readonly kind: 'burst'; readonly size: number; readonly gapUs: number }
 
-/** What a connection sends, in ASCII: a light request, or one that makes its kid work. The server ends the connection. */
+/**
+ * The ASCII payloads of a light request and of a request that makes the kid work. The server closes
+ * the connection.
+ */
 export interface Requests {
   readonly light: string
   readonly works: string
 }
 
-/** A load for the client. Limited in time and number, and always to loopback. */
+/** A load for the client. It is bounded in time and connections, and always targets loopback. */
 export interface LabLoad {
   readonly port: number
   readonly arrivals: ArrivalPlan
   readonly requests: Requests
-  /** The part (0 to 1) of connections that make their kid work. */
+  /** The fraction (0 to 1) of connections that send the heavy request. */
   readonly workPart: number
-  /** After this time no connection begins. */
+  /** The duration of the load. No connection starts after it. */
   readonly milliseconds: number
   readonly seed: number
 }
 
-/** The client's result. */
+/** What the load client measured. */
 export interface LabLoadResult {
   readonly answered: number
   readonly failed: number
   readonly seconds: number
-  /** Latencies of the light connections; of all connections if all work. */
+  /** Latencies of the light connections, or of all connections if all are heavy. */
   readonly latencyUs: Percentiles
   readonly histogram: Histogram
   readonly drain: Drain | null
-  /** Microseconds of CPU that the client used. */
+  /** The client's CPU time. */
   readonly cpuUs: number
-  /** The client's CPU as a part of one core. */
+  /** The client's CPU usage as a fraction of one CPU. */
   readonly busy: number
 }
 
-/** After this many milliseconds a connection has failed. */
+/** A connection that takes longer than this counts as failed. */
 export const connectionLimit = 5_000
 
-/** How many connections may be open at once. Later ones wait, but their latency counts from when they should have begun. */
+/** Further connections are delayed, but their latency still counts from their scheduled start. */
 export const MOST_OPEN = 512
 
-/** The load of a shape. `sweep` repeats `trickle` with different numbers of kids. */
+/** Returns the load of a shape. `sweep` repeats `trickle` with different numbers of kids. */
 export function loadOf(
   shape: ShapeName,
   { kids, clients, rate }: { kids: number; clients: number; rate: number },
@@ -77,7 +84,7 @@ export function loadOf(
   }
 }
 
-/** A request for the lab's kids: one byte, the milliseconds of work (0 to 255). */
+/** Builds the lab's requests: one byte that holds the milliseconds of work (0 to 255). */
 function workFor(milliseconds: number): Requests {
   return { light: '\0', works: String.fromCharCode(milliseconds) }
 }

@@ -1,4 +1,4 @@
-/** Reads the flags of a run of the lab. Everything is checked before anything starts. */
+/** Parses and validates the lab's flags, before any process is started. */
 
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../errors.js'
@@ -10,7 +10,7 @@ import { MOST_OPEN } from './lab-load.js'
 
 export type LabOptions = RunLine['options']
 
-/** The flags that say what to run, as text or undefined. */
+/** The raw values of the flags that select what to run. */
 export interface LabTexts {
   readonly strategies?: string | undefined
   readonly shapes?: string | undefined
@@ -30,7 +30,7 @@ interface Defaults {
   readonly seconds: string
 }
 
-/** What a run does without flags. */
+/** The default flag values. */
 export const labDefaults: Defaults & { readonly clients: string; readonly rate: string } = {
   shapes: shapeNames.join(','),
   kids: '8',
@@ -40,7 +40,7 @@ export const labDefaults: Defaults & { readonly clients: string; readonly rate: 
   rate: '1000',
 }
 
-/** The defaults with --quick: less of everything, so that a run ends within a minute. */
+/** The defaults with --quick, chosen so that a run ends within a minute. */
 export const quickDefaults: Defaults = {
   shapes: 'trickle,saturate,burst,stall',
   kids: '8',
@@ -48,10 +48,13 @@ export const quickDefaults: Defaults = {
   seconds: '0.25',
 }
 
-/** The largest number of different sizes in one run. */
+/** The maximum number of distinct values in --kids. */
 const mostSizes = 8
 
-/** Reads the flags. @throws UsageError: one sentence that names the flag */
+/**
+ * Parses the flags.
+ * @throws UsageError with a one-sentence message that names the flag
+ */
 export function readLabOptions(texts: LabTexts, randomSeed: () => number): LabOptions {
   const quick = texts.quick === true
   const defaults = { ...labDefaults, ...(quick ? quickDefaults : {}) }
@@ -120,23 +123,24 @@ function numberOf(flag: string, text: string, least: number, most: number): numb
   )
 }
 
-/** The limits of this system. */
+/** The resource limits of this system. */
 export interface Grants {
-  /** How many descriptors a process may have open. */
+  /** The limit on open file descriptors per process. */
   readonly descriptors: number
-  /** How many local ports a client may use. */
+  /** The number of ephemeral ports. */
   readonly ports: number
 }
 
-/** Descriptors of the lab itself: what Node.js has open, and what it opens for a moment. */
+/** File descriptors reserved for the lab process itself, including short-lived ones. */
 const ownDescriptors = 64
-/** Descriptors for each kid: two pipes, a listener, and its standard error. */
+/** Two pipes, a listener and the kid's stderr. */
 const descriptorsPerKid = 6
-/** For each open connection, another port may still be closing. */
+/** For each open connection, the port of an earlier one may still be closing. */
 const portsPerConnection = 2
 
 /**
- * Checks that the system's limits are high enough. @throws UsageError: what is missing, how much is needed, how to get it
+ * Checks that the system's resource limits are high enough for the run.
+ * @throws UsageError that gives the limit, the required value and how to raise it
  */
 export function checkGrants({ kids, shapes, clients }: LabOptions, grants = grantsHere()): void {
   const most = Math.max(...kids, ...(shapes.includes('sweep') ? sweepKids : []))
@@ -165,7 +169,8 @@ function localPorts(): number {
     const [first, last] = range.trim().split(/\s+/).map(Number)
     return Number(last) - Number(first) + 1
   } catch {
-    // A container may hide this file. If ports run out then, connections fail and are counted.
+    // A container may hide this file. If the ports then run out, the failed connections are
+    // counted.
     return Number.POSITIVE_INFINITY
   }
 }

@@ -1,4 +1,7 @@
-/** The lab's parent, for `command` and `queue`. A process: watches the listener only while a kid is idle, and orders. */
+/**
+ * The lab's parent process for the `command` and `queue` strategies. It polls the listener only
+ * while a kid is idle, and orders idle kids to accept.
+ */
 
 import { poll, read, write } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
@@ -10,9 +13,9 @@ const { listener, statuses, firstCommand } = parentFds
 const order = Buffer.alloc(1)
 const buffer = Buffer.alloc(256)
 
-/** The idle kids. The one that has been idle longest comes first. */
+/** The idle kids, longest idle first. */
 const idle: number[] = []
-/** How many orders have no answer yet. */
+/** The number of orders that have no reply yet. */
 let out = 0
 
 const both = Int32Array.of(statuses, listener)
@@ -25,13 +28,14 @@ function check(result: number, call: string): number {
 
 function hear(): void {
   const bytes = check(read(statuses, buffer), 'reading statuses')
-  // All kids are gone, and the lab is ending this process too.
+  // EOF: all kids have exited, so the lab is shutting down.
   if (bytes === 0) process.exit(0)
   for (let i = 0; i < bytes; i++) {
     const byte = buffer[i] as number
     const said = saidBy(byte)
     if (said !== answer.idle) out--
-    // A kid that found nothing is idle at once. A kid that has accepted says `idle` when the connection is done.
+    // A kid that found no connection is idle at once. One that accepted sends `idle` when it is
+    // done.
     if (said !== answer.accepted) idle.push(kidOf(byte))
   }
 }

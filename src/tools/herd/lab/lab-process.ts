@@ -1,4 +1,7 @@
-/** A process of the lab. It is started by the launcher, so that it never outlives the lab, and is stopped and reaped here. */
+/**
+ * A child process of the lab. It is spawned through the launcher, so that it cannot outlive the
+ * lab.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { KidError } from '../../../errors.js'
@@ -9,21 +12,21 @@ import {
   launchEnvironment,
 } from '../../../system/processes/launcher.js'
 
-/** How many characters of a process's standard error are kept. */
+/** How many characters to keep from the end of a process's stderr. */
 const mostSaid = 2_000
 
-/** One process of the lab: Node.js with a file of `dist`. */
+/** A Node.js process that runs a file from `dist`. */
 export class LabProcess {
   readonly #process: ChildProcess
   readonly #name: string
   #said = ''
   #over = false
-  /** Resolves when the process is reaped. */
+  /** Resolves when the process has been reaped. */
   readonly ended: Promise<void>
 
   /**
-   * `fds` become its descriptors from 3 on. Its environment is only PATH and `env`, so that ours does not change what is
-   * measured.
+   * `fds` become the child's file descriptors, starting at 3. It gets only PATH and `env`, so that
+   * our environment cannot affect the measurement.
    */
   constructor(
     file: string,
@@ -44,7 +47,7 @@ export class LabProcess {
     this.#process = spawn(findLauncher(), words, {
       env: launchEnvironment({ PATH: process.env.PATH, ...env }),
       stdio: ['ignore', 'ignore', 'pipe', ...fds],
-      // Keys typed at the terminal are for the lab, which ends its processes in order.
+      // Ctrl-C must reach only the lab, which then stops its processes in order.
       detached: true,
     })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => {
@@ -63,14 +66,14 @@ export class LabProcess {
     })
   }
 
-  /** 0 if the process could not be started. It has then already ended. */
+  /** 0 if the spawn failed, in which case the process counts as exited. */
   get pid(): number {
     return this.#process.pid ?? 0
   }
 
   /**
-   * Throws if the process has ended, because none should end by itself. @throws KidError; its cause is the process's last
-   * sentence
+   * Throws if the process has exited, because none should exit on its own.
+   * @throws KidError whose cause is the error line from the process's stderr
    */
   check(): void {
     if (!this.#over) return
@@ -86,7 +89,10 @@ export class LabProcess {
   }
 }
 
-/** Finds the error in the output of Node.js, among source, stack and version. Without one, returns the last line. */
+/**
+ * Finds the error line in a Node.js crash dump, between source excerpt, stack and version. Falls
+ * back to the last line.
+ */
 function sentenceIn(said: string): string {
   const lines = said.trim().split('\n')
   return [...lines].reverse().find((line) => /^\w*Error: /.test(line)) ?? lines.at(-1) ?? ''

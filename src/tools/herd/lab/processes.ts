@@ -1,16 +1,16 @@
-/** Reads processes from /proc: their children and threads. Linux only. */
+/** Lists the children and threads of a process from /proc. Linux only. */
 
 import { readdirSync } from 'node:fs'
 import { readOrEmpty } from '../../../system/processes/proc.js'
 
-/** The processes a process has spawned. */
+/** The pids of the direct children of a process. */
 export function kidsOf(pid: number): number[] {
   return threadsOf(pid).flatMap((thread) =>
     readOrEmpty(`/proc/${pid}/task/${thread}/children`).split(' ').filter(Boolean).map(Number),
   )
 }
 
-/** The threads of a process, by number; none if there is no such process. */
+/** The thread IDs of a process; empty if the process does not exist. */
 export function threadsOf(pid: number): string[] {
   try {
     return readdirSync(`/proc/${pid}/task`)

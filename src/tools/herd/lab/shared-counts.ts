@@ -1,27 +1,32 @@
-/** Counters in memory that the kids share with the lab: counting needs no system call, and the lab reads them any time. */
+/**
+ * Counters in memory that the kids share with the lab. Incrementing one needs no system call, and
+ * the lab can read them at any time.
+ */
 
 import { closeSync, ftruncateSync, openSync } from 'node:fs'
 import { close } from '../../../system/descriptors.js'
 import { MOST_KIDS } from '../shapes.js'
 import { mapShared, openMemory } from './calls.js'
 
-/** Each slot has its own cache line, so that kids do not slow each other down. */
+/** Each slot fills a cache line, to avoid false sharing between kids. */
 const perSlot = 64 / Int32Array.BYTES_PER_ELEMENT
 
-/** Where each counter is in a slot. A kid's slot is its number plus one; slot 0 is for the whole herd. */
+/**
+ * The offset of each counter within a slot. Kid N uses slot N + 1; slot 0 is for the whole herd.
+ */
 export const field = {
   pid: 0,
   ready: 1,
   accepted: 2,
   empty: 3,
   waits: 4,
-  /** In slot 0: how many slots were claimed. */
+  /** Only in slot 0: the number of kid slots claimed so far. */
   claimed: 0,
 } as const
 
 const size = (MOST_KIDS + 1) * perSlot * Int32Array.BYTES_PER_ELEMENT
 
-/** The shared memory, as one process sees it. */
+/** One process's view of the shared counters. */
 export class SharedCounts {
   readonly #cells: Int32Array
 
@@ -29,12 +34,14 @@ export class SharedCounts {
     this.#cells = new Int32Array(mapShared(fd, size))
   }
 
-  /** All counters, for a loop that counts in place: `cells[start + field.waits]++`. */
+  /**
+   * The raw array, for hot loops that increment in place: `cells[start + counterOffsets.waits]++`.
+   */
   get cells(): Int32Array {
     return this.#cells
   }
 
-  /** The start of a kid's slot. Kids count from 0. */
+  /** The index at which a kid's slot starts. Kids are numbered from 0. */
   start(kid: number): number {
     return (kid + 1) * perSlot
   }
@@ -50,12 +57,15 @@ export class SharedCounts {
     return count
   }
 
-  /** Takes the next free number, for a kid that was given none. If there is none left, returns the last. */
+  /**
+   * Claims the next free kid number, for a kid that was not assigned one. Returns the last number
+   * if none is left.
+   */
   claim(): number {
     return Math.min(Atomics.add(this.#cells, field.claimed, 1), MOST_KIDS - 1)
   }
 
-  /** Says that this process is the kid with this number and is ready. */
+  /** Records this process's pid in the kid's slot and marks it as ready. */
   announce(kid: number): void {
     const start = this.start(kid)
     this.#cells[start + field.pid] = process.pid
@@ -63,15 +73,18 @@ export class SharedCounts {
   }
 }
 
-/** The memory of a new herd, for the process that owns it. */
+/** The shared memory of a new herd, as seen by the process that owns it. */
 export interface OwnedCounts {
   readonly counts: SharedCounts
-  /** The path by which kids open the memory, until it is closed. */
+  /** The /proc path by which kids open the memory. Valid until `close`. */
   readonly path: string
   close(): void
 }
 
-/** Makes the memory. @throws SystemError (EMFILE, or ENOTSUP on systems other than Linux) */
+/**
+ * Creates the shared memory.
+ * @throws SystemError (EMFILE, or ENOTSUP on systems other than Linux)
+ */
 export function createCounts(): OwnedCounts {
   const fd = openMemory()
   try {
@@ -84,7 +97,7 @@ export function createCounts(): OwnedCounts {
   }
 }
 
-/** Opens the memory that another process has made. */
+/** Maps the shared memory that another process has created. */
 export function openCounts(path: string): SharedCounts {
   const fd = openSync(path, 'r+')
   try {

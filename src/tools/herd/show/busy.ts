@@ -1,12 +1,15 @@
-/** Judges whether other programs have left enough of the machine to measure anything. */
+/** Detects runs in which other programs used too much CPU for the results to be trusted. */
 
 import type { ResultLine } from '../results.js'
 import { summarize } from '../statistics/statistics.js'
 
-/** If other programs used more than this part of all cores, the figures are doubtful. */
+/** Results are unreliable if other programs used more than this fraction of all CPUs. */
 export const tooShared = 0.15
 
-/** Says that the machine was too busy in most measurements; undefined if it was not. Then a verdict would be false. */
+/**
+ * Returns a warning if the machine was too busy during most measurements, in which case a verdict
+ * would mislead. Otherwise returns undefined.
+ */
 export function whyTooBusy(lines: readonly ResultLine[]): string | undefined {
   const others = lines.flatMap((line) =>
     line.type === 'measurement' && line.others !== undefined ? [line.others] : [],

@@ -1,4 +1,7 @@
-/** Figures over all rounds: medians, ranges, and ratios by round. Used by the tables, the plots and the verdict. */
+/**
+ * Aggregates measurements over all rounds: medians, ranges and per-round ratios. Used by the
+ * tables, the plots and the verdict.
+ */
 
 import type { MeasurementLine, ResultLine } from '../results.js'
 import { type ShapeName, shapeNames } from '../shapes.js'
@@ -11,7 +14,7 @@ import {
   strategyOf,
 } from '../strategies.js'
 
-/** One strategy with one shape and one number of kids, in all rounds. */
+/** The measurements of all rounds for one combination of strategy, shape and kid count. */
 export interface Cell {
   readonly strategy: StrategyName
   readonly kind: Strategy['kind']
@@ -20,22 +23,22 @@ export interface Cell {
   readonly rounds: readonly MeasurementLine[]
 }
 
-/** A figure of one measurement; null if it is not known. */
+/** Extracts one value from a measurement; null if it is unknown. */
 export type Metric = (line: MeasurementLine) => number | null
 
 /** A ratio to the baseline, computed for each round. */
 export interface Ratio extends Summary {
-  /** Whether all rounds agree on which value is larger, and there were enough rounds. */
+  /** Whether there were enough rounds, and all of them agree on which value is larger. */
   readonly resolved: boolean
 }
 
-/** With fewer rounds, all may agree by chance. */
+/** With fewer rounds than this, they could all agree by chance. */
 const enoughRounds = 3
 
-/** The baselines for servers. The first is the default of Node.js; if it was not run, the next one is used. */
+/** The baselines for real servers, in order of preference. The first is the Node.js default. */
 const serverBaselines: readonly StrategyName[] = ['cluster-rr', 'cluster-none', 'cluster-reuseport']
 
-/** All cells, ordered by shape, kids and strategy, whatever the order of measurement. */
+/** Groups measurements into cells, sorted by shape, kid count and strategy. */
 export function cellsOf(lines: readonly ResultLine[]): Cell[] {
   const cells = new Map<string, Cell & { rounds: MeasurementLine[] }>()
   for (const line of lines) {
@@ -55,15 +58,15 @@ export function cellsOf(lines: readonly ResultLine[]): Cell[] {
   )
 }
 
-/** Summarizes a figure over the rounds that have it; null if no round has it. */
+/** Summarizes a metric over the rounds that have a value for it; null if none has. */
 export function summaryOf(cell: Cell, metric: Metric): Summary | null {
   const values = cell.rounds.map(metric).filter((value) => value !== null)
   return values.length === 0 ? null : summarize(values)
 }
 
 /**
- * The baseline of a cell: the same shape and number of kids. undefined if there is none, or if the cell itself is the
- * baseline.
+ * Finds the baseline cell with the same shape and kid count. Returns undefined if there is none, or
+ * if `cell` is the baseline.
  */
 export function baselineOf(cell: Cell, cells: readonly Cell[]): Cell | undefined {
   const names = cell.kind === 'lab' ? [baseline] : serverBaselines
@@ -78,7 +81,8 @@ export function baselineOf(cell: Cell, cells: readonly Cell[]): Cell | undefined
 }
 
 /**
- * The ratio of a cell's figure to the baseline's, by round; null if no round has both, or if the baseline's is always zero.
+ * Summarizes the per-round ratio of a cell's metric to the baseline's. Returns null if no round has
+ * both values, or if the baseline is always zero.
  */
 export function ratioOf(cell: Cell, base: Cell, metric: Metric): Ratio | null {
   const values: number[] = []
@@ -93,12 +97,12 @@ export function ratioOf(cell: Cell, base: Cell, metric: Metric): Ratio | null {
   return { ...summary, resolved: oneSided && values.length >= enoughRounds }
 }
 
-// Involuntary switches do not count: another program wanted the core, and no connection has woken anybody.
+// Involuntary switches are excluded: they come from preemption, not from a connection waking a kid.
 const kidSwitches = ({ perConnection: each }: MeasurementLine) => each.kidSwitchesVoluntary
 
 const parentSwitches = ({ perConnection: each }: MeasurementLine) => each.parentSwitchesVoluntary
 
-/** Figures that are used in more than one place. CPU, delays and latencies are in microseconds. */
+/** Metrics that several modules use. CPU time, delay and latency are in microseconds. */
 export const metrics = {
   kidSwitches,
   parentSwitches,
@@ -111,7 +115,7 @@ export const metrics = {
   p99: ({ latencyUs }) => latencyUs.p99,
   /** In milliseconds. */
   lastReply: ({ drain }) => drain?.lastReplyMs.p50 ?? null,
-  /** The largest number of connections that waited; null if it was not measured. */
+  /** The peak backlog; null if it was not measured. */
   longestQueue: ({ queueDepth }) =>
     queueDepth.reduce<number | null>((most, [, depth]) => Math.max(most ?? 0, depth), null),
 } satisfies Record<string, Metric>

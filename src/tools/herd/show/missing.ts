@@ -1,9 +1,12 @@
-/** Names what a run was to measure and has not: it was interrupted, or a quick run had no more time. Pure. */
+/**
+ * Lists the planned measurements that a run did not take, because it was interrupted or a quick run
+ * hit its time limit. Pure.
+ */
 
 import type { ResultLine, RunLine } from '../results.js'
 import { cellsOf } from './figures.js'
 
-/** Sentences for the tables and the report; none if nothing is missing. */
+/** Returns sentences for the tables and the report; empty if nothing is missing. */
 export function missingOf({ options }: RunLine, lines: readonly ResultLine[]): string[] {
   const cells = cellsOf(lines)
   if (cells.length === 0) return ['This run was interrupted before anything was measured.']
@@ -11,7 +14,7 @@ export function missingOf({ options }: RunLine, lines: readonly ResultLine[]): s
     cells
       .filter((cell) => cell.strategy === strategy)
       .map(({ rounds }) => new Set(rounds.map(({ round }) => round)).size)
-  // Why a strategy is not available is told elsewhere.
+  // Unavailable strategies are reported separately.
   const absent = lines.filter((line) => line.type === 'unavailable').map((line) => line.strategy)
   const expected = options.strategies.filter((strategy) => !absent.includes(strategy))
   const never = expected.filter((strategy) => roundsOf(strategy).length === 0)

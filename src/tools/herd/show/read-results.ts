@@ -1,4 +1,4 @@
-/** Reads results.jsonl and checks everything. Used by `preforkd herd report`. */
+/** Reads and validates results.jsonl for `preforkd herd report`. */
 
 import { readFileSync, statSync } from 'node:fs'
 import * as z from 'zod'
@@ -14,7 +14,7 @@ import {
 import { shapeNames } from '../shapes.js'
 import { strategyNames } from '../strategies.js'
 
-/** A full run writes some megabytes, so a file larger than this is something else. */
+/** A full run writes a few megabytes, so a file this large cannot be a results file. */
 const mostBytes = 256 * 1024 ** 2
 
 const count = z.number().int().nonnegative()
@@ -119,7 +119,10 @@ const timeline = z
 
 const anyLine = z.discriminatedUnion('type', [run, measurement, unavailable, timeline])
 
-/** Reads a file of results. @throws UsageError that names the file and, if one is wrong, the line */
+/**
+ * Reads a results file.
+ * @throws UsageError that names the file and, for an invalid record, the line
+ */
 export function readResults(file: string): [RunLine, ...ResultLine[]] {
   let content: string
   try {
@@ -134,10 +137,13 @@ export function readResults(file: string): [RunLine, ...ResultLine[]] {
   return parseResults(content, file)
 }
 
-/** Parses the lines of a file. `file` is only used in errors. @throws UsageError */
+/**
+ * Parses the content of a results file. `file` is used only in error messages.
+ * @throws UsageError
+ */
 export function parseResults(content: string, file: string): [RunLine, ...ResultLine[]] {
   const lines = content.split('\n')
-  // Each line ends with a newline. Whatever follows the last newline is nothing, or an incomplete line.
+  // Every line ends with a newline, so the last element is either empty or a truncated line.
   if (lines.at(-1) === '') lines.pop()
   const [first, ...rest] = lines.map((line, i) => parseLine(line, i + 1, file))
   if (first === undefined) throw new UsageError(`${file} is empty: there are no results to draw`)

@@ -1,4 +1,7 @@
-/** The look of the report: for small and large screens, light and dark, and paper. It needs no network. */
+/**
+ * The report's stylesheet, for small and large screens, light and dark mode, and print. It loads no
+ * external resources.
+ */
 
 import { plotCss, themeCss } from './plots/theme.js'
 

@@ -1,4 +1,4 @@
-/** The report: one HTML page that contains everything, made from the lines of results.jsonl. */
+/** Renders the lines of results.jsonl as a self-contained HTML report. */
 
 import type { ResultLine, RunLine } from '../results.js'
 import { shapes } from '../shapes.js'
@@ -13,7 +13,7 @@ import { reportCss } from './report-style.js'
 import { placeOf, tableOf } from './table.js'
 import { verdictOf } from './verdict.js'
 
-/** The whole page. */
+/** Renders the whole page. */
 export function reportOf([run, ...rest]: readonly [RunLine, ...ResultLine[]]): string {
   const cells = cellsOf(rest)
   const tables = tablesOf(cells)
@@ -71,7 +71,7 @@ function machineOf({
   return element('dl', { class: 'machine' }, ...rows)
 }
 
-/** A warning if the run is incomplete. */
+/** Renders a warning if the run is incomplete. */
 function incomplete(run: RunLine, lines: readonly ResultLine[]): string {
   const missing = missingOf(run, lines)
   return missing.length === 0 ? '' : p(missing.join(' '), { class: 'care' })
@@ -82,7 +82,7 @@ function tablesOf(cells: readonly Cell[]): string[] {
   return places.flatMap((place) => {
     const mine = cells.filter((cell) => placeOf(cell) === place)
     const [first] = mine
-    // The plot shows the whole sweep, so its smallest and largest sizes are enough here.
+    // The plot shows the whole sweep, so only its smallest and largest kid counts get a table.
     const sweep = cells.filter(({ shape }) => shape === 'sweep').map(({ kids }) => kids)
     if (first === undefined) return []
     if (
@@ -102,10 +102,13 @@ function tablesOf(cells: readonly Cell[]): string[] {
   })
 }
 
-/** The largest number of different warnings in one place. */
+/** The maximum number of distinct warnings under one table. */
 const mostWarnings = 8
 
-/** Lists the warnings, each sentence once, with the strategies that have it. Its numbers may differ from round to round. */
+/**
+ * Lists each warning once, with the strategies that it affects. Warnings that differ only in their
+ * numbers are merged.
+ */
 function careOf(cells: readonly Cell[], id?: string): string {
   const about = new Map<string, { first: string; who: Map<string, number> }>()
   for (const { strategy, rounds } of cells) {

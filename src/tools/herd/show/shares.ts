@@ -1,4 +1,7 @@
-/** Plots of how connections were spread over kids: bars beside the fair share, and the Lorenz curve. */
+/**
+ * Plots how connections were distributed over the kids: as bars against the fair share, and as a
+ * Lorenz curve.
+ */
 
 import { type Cell, summaryOf } from './figures.js'
 import { linePlot } from './plots/line-plot.js'
@@ -8,8 +11,8 @@ import { element, label } from './plots/svg.js'
 import { colourOf } from './plots/theme.js'
 
 /**
- * The part of all connections that each kid had, the largest first, as a mean over all rounds. Kids are matched by rank,
- * not by number.
+ * Each kid's fraction of all connections, largest first, averaged over all rounds. Kids are matched
+ * across rounds by rank, not by number.
  */
 export function sharesOf({ rounds, kids }: Cell): number[] {
   const sums = new Array<number>(kids).fill(0)
@@ -28,7 +31,7 @@ export function sharesOf({ rounds, kids }: Cell): number[] {
 
 const row = { height: 46, bars: 30, left: 122, right: 322, top: 44 }
 
-/** Draws the cells of one shape with one number of kids: one row for each strategy, one bar for each kid. */
+/** Draws the cells of one shape and kid count, with one row per strategy and one bar per kid. */
 export function sharesPlot(cells: readonly Cell[], title: string): Plot {
   const description =
     "Each kid's share of all connections, the busiest kid first, one row for each strategy; the dashed line is the fair share."
@@ -40,7 +43,7 @@ export function sharesPlot(cells: readonly Cell[], title: string): Plot {
     const base = row.top + i * row.height + row.bars
     const most = Math.max(...shares)
     const fair = 1 / cell.kids
-    // Each row has its own scale. Compare a bar only with the line in its row.
+    // Each row has its own scale, so a bar is comparable only with the line in its own row.
     const tall = (share: number) => (row.bars * share) / Math.max(most, fair)
     const slot = (row.right - row.left) / shares.length
     const gap = Math.min(2, slot / 4)
@@ -77,7 +80,7 @@ function jainOf(cell: Cell): string {
   return `Jain ${plain(jain?.median ?? 0)} (${plain(expected?.median ?? 0)})`
 }
 
-/** Draws Lorenz curves: the part of all connections that the least busy kids had together. */
+/** Draws Lorenz curves: the cumulative share of connections, starting with the least busy kid. */
 export function lorenzPlot(cells: readonly Cell[], title: string): Plot {
   const series = cells.map((cell) => {
     const shares = sharesOf(cell).reverse()
@@ -100,7 +103,7 @@ export function lorenzPlot(cells: readonly Cell[], title: string): Plot {
   })
 }
 
-/** A more even spread has a higher curve. */
+/** Proportional to the area under the curve, which is larger for a more even distribution. */
 function evenness({ points }: { readonly points: readonly (readonly [number, number])[] }): number {
   return points.reduce((sum, [, y]) => sum + y, 0)
 }

@@ -1,4 +1,7 @@
-/** The tables of the report: one row for each strategy. The figures that show the herd come first. */
+/**
+ * The tables of the HTML report, with one row per strategy. The columns that reveal a thundering
+ * herd come first.
+ */
 
 import type { MeasurementLine } from '../results.js'
 import type { ShapeName } from '../shapes.js'
@@ -8,16 +11,16 @@ import { element, escaped } from './plots/svg.js'
 
 interface Column {
   readonly head: string
-  /** Explains the column when the mouse points at it. */
+  /** The tooltip of the column header. */
   readonly meaning: string
   readonly metric: Metric
   readonly write: (value: number) => string
   /**
-   * Whether the range and the ratio to the baseline are shown below the value. If not, the range appears when the mouse
-   * points at it.
+   * Whether to show the range and the ratio to the baseline below the value. Otherwise the range is
+   * in a tooltip.
    */
   readonly ratio?: boolean
-  /** Whether the column says anything about a shape. Without this, it is shown for all shapes. */
+  /** Whether the column is meaningful for a shape. By default it is shown for all shapes. */
   readonly under?: (shape: ShapeName) => boolean
 }
 
@@ -30,7 +33,7 @@ const each =
 
 const honest = (shape: ShapeName) => shape !== 'saturate' && shape !== 'burst'
 
-// biome-ignore format: one a line
+// biome-ignore format: one column per line
 const columns: readonly Column[] = [
   { head: 'switches, kids', meaning: 'context switches of all kids per connection', metric: metrics.kidSwitches, write: plain, ratio: true },
   { head: 'switches, parent', meaning: 'context switches of the parent per connection', metric: metrics.parentSwitches, write: plain },
@@ -52,7 +55,7 @@ const columns: readonly Column[] = [
   { head: 'client busy', meaning: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, write: percent },
 ]
 
-/** A table for the cells of one shape with one number of kids. */
+/** Renders the table for the cells of one shape and kid count. */
 export function tableOf(cells: readonly Cell[]): string {
   const [first] = cells
   if (first === undefined) return ''
@@ -105,7 +108,7 @@ export function tableOf(cells: readonly Cell[]): string {
   )
 }
 
-/** The name of a table within the report. */
+/** The HTML id of a table in the report. */
 export function placeOf({ shape, kids }: Pick<Cell, 'shape' | 'kids'>): string {
   return `${shape}-${kids}`
 }
@@ -124,7 +127,7 @@ function dataOf({ metric, write, ratio }: Column, cell: Cell, cells: readonly Ce
   return element('td', {}, value, range, ratioTo(cell, cells, metric))
 }
 
-/** Writes a range. If both ends have the same unit, it is written once. */
+/** Formats a range. If both ends have the same unit, it appears only once. */
 function span(least: string, most: string): string {
   const [number = '', unit] = least.split(' ')
   const from = unit !== undefined && most.endsWith(` ${unit}`) ? number : least

@@ -1,20 +1,23 @@
-/** Plot and text of which kid woke when: filled if the kid got the connection, hollow if it woke for nothing. */
+/**
+ * Shows which kids woke for each connection, as a plot or as text. A filled mark means that the kid
+ * accepted the connection, and a hollow mark is a spurious wakeup.
+ */
 
 import type { TimelineLine } from '../results.js'
 import { nothing, type Plot, width } from './plots/plot.js'
 import { element, label } from './plots/svg.js'
 import { colourOf } from './plots/theme.js'
 
-/** The largest number of connections shown. With more, the marks would overlap. */
+/** With more connections than this, the marks would overlap. */
 const mostConnections = 40
 
 const filled = '\u25cf'
 const hollow = '\u25cb'
 
-/** The kids that woke for one connection. 1 if the kid got it. */
+/** Maps each kid that woke for a connection to 1 if it accepted the connection, or else 0. */
 type Wakes = ReadonlyMap<number, 0 | 1>
 
-/** The wakes of the first connections, by connection. All wakes of one connection have the same time. */
+/** Groups the wakeups of the first connections by timestamp, which identifies the connection. */
 export function connectionsOf({ wakes }: Pick<TimelineLine, 'wakes'>): Wakes[] {
   const connections = new Map<number, Map<number, 0 | 1>>()
   for (const [kid, us, got] of wakes) {
@@ -29,7 +32,7 @@ const left = 36
 const right = width - 14
 const top = 46
 
-/** Draws the timeline of one strategy, with one column for each connection. */
+/** Draws the timeline of one strategy, with one column per connection. */
 export function timelinePlot(line: TimelineLine, title: string): Plot {
   const description =
     'One row for each kid, one column for each connection: filled if the kid woke and got it, hollow if it woke for nothing.'
@@ -70,7 +73,9 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
   }
 }
 
-/** The timeline as text: one line for each kid, with its number, and one character for each connection. */
+/**
+ * Renders the timeline as text, with one numbered line per kid and one character per connection.
+ */
 export function timelineText(line: TimelineLine): string[] {
   const connections = connectionsOf(line)
   return Array.from({ length: line.kids }, (_, kid) => {

@@ -1,4 +1,4 @@
-/** Says in one sentence what a run has shown. Printed at the top of the report. */
+/** Summarizes the findings of a run in one sentence, for the top of the report. */
 
 import type { ResultLine } from '../results.js'
 import { summarize } from '../statistics/statistics.js'
@@ -7,20 +7,20 @@ import { whyTooBusy } from './busy.js'
 import { type Cell, cellsOf, metrics, ratioOf, summaryOf } from './figures.js'
 import { plain, time } from './plots/scales.js'
 
-/** How the context switches of a strategy grow with the number of kids. */
+/** How a strategy's context switches grow with the number of kids. */
 type Growth = 'herd' | 'between' | 'flat'
 
 interface Grown {
   readonly name: string
   readonly growth: Growth
-  /** Switches per connection with the largest number of kids. */
+  /** Context switches per connection at the largest kid count. */
   readonly switches: number
 }
 
-/** With fewer kids, a difference of one kid cannot be told from noise. */
+/** With fewer kids than this, one extra wakeup is indistinguishable from noise. */
 const enoughKids = 8
 
-/** Writes the sentence. */
+/** Builds the summary sentence. */
 export function verdictOf(lines: readonly ResultLine[]): string {
   const busy = whyTooBusy(lines)
   if (busy !== undefined) return busy
@@ -65,7 +65,10 @@ function verb(list: readonly Grown[], one: string, several: string): string {
   return list.length === 1 ? one : several
 }
 
-/** Judges by the cost of each further kid. The parent's share exists from the first kid on, so it cancels out. */
+/**
+ * Classifies strategies by the cost of each additional kid. The parent's cost is constant, so it
+ * cancels out.
+ */
 function grownBySweep(cells: readonly Cell[]): { kids: number; list: Grown[] } | undefined {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
   const sizes = sweep.map(({ kids }) => kids)
@@ -85,7 +88,10 @@ function grownBySweep(cells: readonly Cell[]): { kids: number; list: Grown[] } |
   return { kids: most, list }
 }
 
-/** Judges by the kids' own switches: in a herd, about as many kids wake as there are. */
+/**
+ * Classifies strategies by the kids' own context switches: in a thundering herd, nearly all kids
+ * wake.
+ */
 function grownByTrickle(cells: readonly Cell[]): { kids: number; list: Grown[] } {
   const trickle = cells.filter(({ shape }) => shape === 'trickle')
   const kids = Math.max(0, ...trickle.map((cell) => cell.kids))
@@ -104,10 +110,10 @@ function grownByTrickle(cells: readonly Cell[]): { kids: number; list: Grown[] }
   return { kids, list }
 }
 
-/** A p99 is mentioned if it is this many times that of the baseline in every round. */
+/** A strategy is mentioned if its p99 is at least this many times the baseline's in every round. */
 const farSlower = 10
 
-/** Names the strategies that make fast connections wait behind slow ones. */
+/** Names the strategies in which fast connections wait behind slow ones. */
 function stallClause(cells: readonly Cell[]): string | undefined {
   const all = cells.filter(({ shape, kind }) => shape === 'stall' && kind === 'lab')
   const most = Math.max(0, ...all.map(({ kids }) => kids))

@@ -8,13 +8,13 @@ import { svgOf } from './plots/plot.js'
 import { plotsOf } from './plots/plots.js'
 import { reportOf } from './report.js'
 
-/** Matches the names of our plots, from any run. */
+/** Matches the file names of generated plots, from any run. */
 const ours = /^(switches|timeline|latency|cost|drain|queue-depth|shares|lorenz)-[a-z0-9-]+\.svg$/
 
 /**
- * Writes `report.html`, and each plot as a file in `plots`. Removes the plots of an earlier run. Creates the directory if
- * it is missing. The first line is the run. Returns the path of the page.
- * @throws UsageError if the directory cannot be made, SystemError if it cannot be written
+ * Writes `report.html`, and one SVG file per plot in `plots`. Creates the directory if needed and
+ * removes the plots of earlier runs. Returns the path of the page.
+ * @throws UsageError if the directory cannot be created, SystemError if writing fails
  */
 export function writeReport(directory: string, lines: readonly [RunLine, ...ResultLine[]]): string {
   const plots = join(directory, 'plots')
@@ -29,7 +29,7 @@ export function writeReport(directory: string, lines: readonly [RunLine, ...Resu
     for (const { plots: group } of plotsOf(lines)) {
       for (const [file, plot] of group) writeFileSync(join(plots, `${file}.svg`), svgOf(plot, true))
     }
-    // Write a new file first. So a browser gets either the old page or the new one, and never a part.
+    // Write and rename, so that a browser never loads a partly written page.
     writeFileSync(`${page}.new`, reportOf(lines))
     renameSync(`${page}.new`, page)
   } catch (error) {

@@ -1,23 +1,26 @@
-/** Decides when the load client's connections begin, for each kind of load. Pure. Times are in microseconds. */
+/**
+ * Arrival processes that schedule the load client's connections, one for each kind of load. Pure.
+ * Times are in microseconds.
+ */
 
 import type { ArrivalPlan } from '../lab/lab-load.js'
 
-/** Asked in every turn of the client's loop. */
+/** A schedule that the client polls in every iteration of its loop. */
 export interface Arrivals {
-  /** When the next connection should begin. Infinity if another must end first, or if the load is over. */
+  /**
+   * When the next connection is due. Infinity if another must end first, or if the load is over.
+   */
   next(): number
-  /** Begins the next connection, which is due. Returns when it should have begun. */
+  /** Consumes the connection that is due, and returns its scheduled start time. */
   take(now: number): number
-  /** A connection has ended. */
+  /** Reports that a connection has ended. */
   ended(now: number, ok: boolean): void
 }
 
-/**
- * How long, in microseconds, a client waits after a failure. Otherwise a refused client would try again without a pause.
- */
+/** Delay after a failure, so that a refused client does not retry in a tight loop. */
 const afterFailure = 1_000
 
-/** No connection begins `duration` or more after `start`. */
+/** Creates the schedule for a plan. No connection is due at or after `start + duration`. */
 export function arrivalsOf(
   plan: ArrivalPlan,
   start: number,
@@ -36,7 +39,9 @@ export function arrivalsOf(
 }
 
 class Loop implements Arrivals {
-  /** When each resting client begins again, the earliest first. All rest equally long, except after failures. */
+  /**
+   * When each idle client reconnects, earliest first. All wait equally long, except after failures.
+   */
   readonly #due: number[]
   readonly #gap: number
   readonly #end: number
@@ -54,7 +59,7 @@ class Loop implements Arrivals {
 
   take(now: number): number {
     this.#due.shift()
-    // In a closed loop no time was planned, so the connection is never late.
+    // A closed loop has no fixed schedule, so a connection is never behind.
     return now
   }
 
@@ -98,7 +103,7 @@ class Burst implements Arrivals {
   readonly #gap: number
   readonly #end: number
   #due: number
-  /** When this burst began. */
+  /** When the current burst started. */
   #begun = 0
   #toBegin: number
   #open = 0
@@ -112,7 +117,7 @@ class Burst implements Arrivals {
   }
 
   next(): number {
-    // A burst that has begun is always finished.
+    // Always complete a burst that has started, even after the end of the load.
     if (this.#toBegin > 0 && this.#toBegin < this.#size) return this.#due
     if (this.#toBegin === 0 || this.#due >= this.#end) return Number.POSITIVE_INFINITY
     return this.#due

@@ -1,19 +1,22 @@
-/** Measures how bursts drain: when each reply came, and the median burst. Pure. Used by the load client. */
+/**
+ * Records when each reply of a burst arrives, and computes the median drain curve. Pure. Used by
+ * the load client.
+ */
 
 import type { Drain } from '../results.js'
 import { percentile } from './statistics.js'
 
-/** The replies of all bursts of one size; the size is 0 for a load without bursts. */
+/** Collects the reply times of bursts of one size. The size is 0 for a load without bursts. */
 export class Bursts {
   readonly #size: number
-  /** Milliseconds from the start of a burst to each reply, by that start. */
+  /** For each burst, keyed by its start time: the milliseconds until each reply. */
   readonly #replies = new Map<number, number[]>()
 
   constructor(size: number) {
     this.#size = size
   }
 
-  /** A reply has come. `start` is when its burst began; all connections of a burst have the same. In microseconds. */
+  /** Records a reply. `start` is the start of its burst. Both times are in microseconds. */
   answered(start: number, now: number): void {
     if (this.#size === 0) return
     const replies = this.#replies.get(start) ?? []
@@ -21,7 +24,7 @@ export class Bursts {
     this.#replies.set(start, replies)
   }
 
-  /** The median burst; null if there was none whose connections were all answered. */
+  /** The median burst; null if no burst was served completely. */
   get drain(): Drain | null {
     const whole = [...this.#replies.values()].filter(({ length }) => length === this.#size)
     if (whole.length === 0) return null

@@ -1,6 +1,6 @@
-/** Measures how evenly connections are spread over kids. Pure. */
+/** Measures how evenly connections are distributed over the kids. Pure. */
 
-/** Figures on how many connections each kid had. */
+/** Statistics on the number of connections per kid. */
 export interface Spread {
   readonly jain: number
   readonly jainExpected: number
@@ -9,8 +9,8 @@ export interface Spread {
 }
 
 /**
- * Jain's index goes from 1 (all kids had the same) down to 1/kids (one kid had everything); 1 without connections.
- * `jainExpected` is what a fair random split would give.
+ * Jain's fairness index ranges from 1 (an even split, or no connections) down to 1/kids (one kid
+ * got everything). `jainExpected` is the index of a uniformly random split.
  */
 export function spreadOf(accepted: readonly number[]): Spread {
   const kids = accepted.length

@@ -1,13 +1,16 @@
-/** Stores latencies as a histogram, exact to 1.6 %. The load client fills it, and percentiles are read from it. Pure. */
+/**
+ * A latency histogram with 1.6 % precision. The load client fills it and derives percentiles from
+ * it. Pure.
+ */
 
 import type { Percentiles } from '../results.js'
 
-/** How many buckets each doubling has. Below this number, each whole microsecond has its own. */
+/** Buckets per power of two. Below this value, each microsecond has its own bucket. */
 const perDoubling = 64
 
 export type Histogram = readonly (readonly [us: number, count: number])[]
 
-/** Counts latencies by bucket. The longest is also kept exactly. */
+/** Counts latencies by bucket, and also keeps the exact maximum. */
 export class Latencies {
   readonly #counts = new Map<number, number>()
   #most = 0
@@ -18,7 +21,7 @@ export class Latencies {
     if (us > this.#most) this.#most = us
   }
 
-  /** Ascending. */
+  /** The buckets in ascending order. */
   get histogram(): Histogram {
     return [...this.#counts].sort(([a], [b]) => a - b)
   }
@@ -31,7 +34,7 @@ export class Latencies {
   }
 }
 
-/** The smallest value of a latency's bucket. */
+/** The lower bound of the bucket that a latency falls into. */
 export function bucketOf(us: number): number {
   const whole = Math.max(0, Math.floor(us))
   if (whole < perDoubling) return whole
@@ -39,7 +42,7 @@ export function bucketOf(us: number): number {
   return Math.floor(whole / step) * step
 }
 
-/** The bucket in which the part `p` (0 to 1) of all latencies is reached; null without latencies. */
+/** The bucket that contains the quantile `p` (0 to 1); null for an empty histogram. */
 export function percentileOf(histogram: Histogram, p: number): number | null {
   const total = histogram.reduce((sum, [, count]) => sum + count, 0)
   let seen = 0

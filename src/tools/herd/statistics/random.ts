@@ -1,6 +1,9 @@
-/** Random numbers that can be repeated with the same seed, for orders and arrivals. Pure. */
+/** Seeded random numbers, for reproducible measurement orders and arrival times. Pure. */
 
-/** A generator of numbers from 0 to 1 (mulberry32, public domain by its author). */
+/**
+ * Returns a generator of numbers in [0, 1). The algorithm is mulberry32, which is in the public
+ * domain.
+ */
 export function randomFrom(seed: number): () => number {
   let state = seed | 0
   return () => {
@@ -11,7 +14,7 @@ export function randomFrom(seed: number): () => number {
   }
 }
 
-/** The same values in a random order. */
+/** Returns a shuffled copy of the values. */
 export function shuffle<T>(values: readonly T[], random: () => number): T[] {
   const left = [...values]
   const shuffled: T[] = []

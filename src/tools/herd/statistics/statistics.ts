@@ -1,20 +1,19 @@
-/** Medians, percentiles and ranges. Used by everything that reports a figure. */
+/** Medians, percentiles and ranges, for everything that reports measurements. */
 
-/** The value that the part `p` (0 to 1) of all values is below; NaN without values. */
+/** The quantile `p` (0 to 1) of the values; NaN if there are none. */
 export function percentile(values: readonly number[], p: number): number {
   if (values.length === 0) return Number.NaN
   const sorted = Float64Array.from(values).sort()
   return sorted[Math.min(sorted.length - 1, Math.floor(p * sorted.length))] as number
 }
 
-/** A figure over several rounds. */
+/** The median and range of a value over several rounds. */
 export interface Summary {
   median: number
   least: number
   most: number
 }
 
-/** Median and range. */
 export function summarize(values: readonly number[]): Summary {
   return {
     median: percentile(values, 0.5),

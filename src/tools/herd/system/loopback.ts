@@ -1,4 +1,4 @@
-/** Opens and measures sockets on loopback, for the lab. */
+/** Opens loopback sockets for the lab, and reads their backlog. */
 
 import { binding, ensureLoaded } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
@@ -13,8 +13,9 @@ export interface LoopbackSocket {
 }
 
 /**
- * Opens a TCP listener on loopback, close-on-exec and non-blocking. With port 0 the system chooses the port.
- * @throws SystemError: ENOPROTOOPT if there is no SO_REUSEPORT, EADDRINUSE, EMFILE, or if the addon does not load
+ * Opens a non-blocking, close-on-exec TCP listener on loopback. Port 0 picks a free port.
+ * @throws SystemError: ENOPROTOOPT without SO_REUSEPORT support, EADDRINUSE, EMFILE, or if the
+ * addon fails to load
  */
 export function listenOnLoopback(
   port: number,
@@ -25,7 +26,8 @@ export function listenOnLoopback(
 }
 
 /**
- * Reserves a port for others to listen on with SO_REUSEPORT: the socket is bound but does not listen. @throws SystemError
+ * Reserves a port for other SO_REUSEPORT listeners, by binding a socket without listening.
+ * @throws SystemError
  */
 export function reservePort(): LoopbackSocket {
   return bound(0, true, () => {})
@@ -45,7 +47,10 @@ function bound(port: number, reusePort: boolean, then: (fd: number) => void): Lo
   }
 }
 
-/** How many connections wait in a TCP listener's backlog, or a negated errno. Linux only. Never throws. */
+/**
+ * The number of connections in a TCP listener's backlog, or a negated errno. Linux only. Never
+ * throws.
+ */
 export function queueDepth(listenerFd: number): number {
   return binding.queueDepth(listenerFd)
 }

@@ -1,17 +1,19 @@
-/** Computes what a server did between two samples, for each second, and writes it as text. Pure. */
+/** Computes per-second rates from two samples of a server, and formats them as text. Pure. */
 
 import { type Cost, costBetween } from '../counters.js'
 import { plain } from '../show/plots/scales.js'
 import type { Sample } from './sample.js'
 
-/** Rates of one process, or of several together. null if the kernel does not report a figure. */
+/**
+ * The rates of one process, or of several combined. null if the kernel does not report the value.
+ */
 export interface Rates {
-  /** Context switches a second. */
+  /** Context switches per second. */
   readonly voluntary: number
   readonly involuntary: number
-  /** Percent of one core. */
+  /** Percent of one CPU. */
   readonly cpuPercent: number | null
-  /** Milliseconds in each second in which it was ready but waited for a core. */
+  /** Run queue delay: milliseconds per second spent runnable but waiting for a CPU. */
   readonly delayMs: number | null
 }
 
@@ -21,7 +23,7 @@ export function ratesOf(pid: number, before: Sample, after: Sample): Rates | und
   const seconds = (after.at - before.at) / 1000
   if (was === undefined || is === undefined || !(seconds > 0)) return undefined
   const cost = costBetween(was, is)
-  // When a thread ends, its counts disappear, so the difference may be negative.
+  // The counters of a thread vanish when it exits, so the difference can be negative.
   const each = (value: number) => Math.max(0, value) / seconds
   return {
     voluntary: each(cost.voluntary),
@@ -31,7 +33,6 @@ export function ratesOf(pid: number, before: Sample, after: Sample): Rates | und
   }
 }
 
-/** Adds up rates. */
 export function total(all: readonly Rates[]): Rates {
   const sum = (values: readonly (number | null)[]) =>
     values.some((value) => value === null) ? null : values.reduce<number>((a, b) => a + (b ?? 0), 0)
@@ -43,10 +44,13 @@ export function total(all: readonly Rates[]): Rates {
   }
 }
 
-/** The names of the columns. */
+/** The header row. */
 export const heading = row('', 'pid', 'vol/s', 'invol/s', 'CPU %', 'delay ms/s')
 
-/** The lines for one second: parent, kids, total, backlogs. Shows at most `most` kids, those that woke most often. */
+/**
+ * Formats one interval: parent, kids, total and backlogs. Shows only the `maxKids` kids that woke
+ * most often.
+ */
 export function linesOf(before: Sample, after: Sample, most = Number.POSITIVE_INFINITY): string[] {
   const kids = after.kids.map((pid) => ({ pid, rates: ratesOf(pid, before, after) }))
   const known = kids.flatMap(({ rates }) => (rates === undefined ? [] : [rates]))
@@ -75,7 +79,7 @@ function row(who: string, ...values: string[]): string {
   return who.padEnd(7) + values.map((value) => value.padStart(11)).join('')
 }
 
-/** Rare events: kids that came or went, overflows. */
+/** Describes rare events: kids that started or exited, and listen queue overflows. */
 function changes(before: Sample, after: Sample): string[] {
   const [came, went] = [
     after.kids.filter((pid) => !before.kids.includes(pid)).length,
@@ -91,7 +95,7 @@ function changes(before: Sample, after: Sample): string[] {
   ]
 }
 
-/** Sentences on what cannot be seen of a server. */
+/** Explains which information about a server is unavailable. */
 export function unseen({ parent, kids, listeners, hidden, costs }: Sample): string[] {
   const noSchedstat = [...costs.values()].some(({ cpuNs }: Cost) => cpuNs === null)
   return [

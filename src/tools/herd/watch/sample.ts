@@ -1,4 +1,4 @@
-/** Looks at a running server from outside. `preforkd herd watch` takes such a sample every second. */
+/** Samples a running server through /proc. `preforkd herd watch` takes one sample per second. */
 
 import { readdirSync, readlinkSync } from 'node:fs'
 import { parseListeners, type TcpListener } from '../../../features/taken-ports/tcp-listeners.js'
@@ -7,24 +7,27 @@ import { statOf } from '../../../system/processes/stat.js'
 import { type Cost, costOfAll, listenTroubles } from '../counters.js'
 import { kidsOf } from '../lab/processes.js'
 
-/** The state at one moment. */
+/** The state of a server at one moment. */
 export interface Sample {
-  /** Milliseconds of the monotonic clock. */
+  /** Monotonic time in milliseconds. */
   readonly at: number
   /** The process whose children are the kids. */
   readonly parent: number
   readonly kids: readonly number[]
-  /** The cost of all threads since each began, by pid. */
+  /** The cumulative cost of all threads of each process, by pid. */
   readonly costs: ReadonlyMap<number, Cost>
   readonly listeners: readonly TcpListener[]
-  /** For the network namespace of the server, which may be the whole machine. */
+  /** Counted for the server's network namespace, which may be the whole machine. */
   readonly overflows: number
   readonly drops: number
-  /** Processes whose descriptors we may not read. */
+  /** Processes whose file descriptors we have no permission to read. */
   readonly hidden: readonly number[]
 }
 
-/** Takes a sample of a server. Returns undefined if the process is gone, or if another process has its number by now. */
+/**
+ * Takes a sample of a server. Returns undefined if the process has exited or its pid has been
+ * reused.
+ */
 export function takeSample(pid: number, startedAt = startOf(pid)): Sample | undefined {
   const now = startOf(pid)
   if (now === undefined || now !== startedAt) return undefined
@@ -45,8 +48,8 @@ export function takeSample(pid: number, startedAt = startOf(pid)): Sample | unde
 }
 
 /**
- * The kids are the children of the process. If it has only one child, and that child has children itself, they are the
- * kids: npx or a shell may stand between the user's command and the server.
+ * The kids are the children of the process. If its only child has children of its own, those are
+ * the kids, because npx or a shell may wrap the server.
  */
 function familyOf(pid: number): { parent: number; kids: number[] } {
   const children = kidsOf(pid)
@@ -58,22 +61,25 @@ function familyOf(pid: number): { parent: number; kids: number[] } {
     : { parent: only, kids: grandchildren }
 }
 
-/** When a process began, in ticks since the machine started; undefined if it has ended or never existed. */
+/** The start time of a process in clock ticks since boot; undefined if it is not running. */
 export function startOf(pid: number): number | undefined {
   const stat = statOf(pid)
   return stat === undefined || ['Z', 'X'].includes(stat.state) ? undefined : stat.startedAt
 }
 
-/** Listeners are opened early, so look only at the first descriptors. A server may have thousands of connections. */
+/**
+ * Listeners are opened early, so check only the first file descriptors. A server may have thousands
+ * of connections.
+ */
 const mostDescriptors = 256
 
-/** Adds the sockets of a process. Returns false if we may not read them. */
+/** Adds the socket inodes of a process to `inodes`. Returns false on EACCES. */
 function addSockets(pid: number, inodes: Set<number>): boolean {
   let names: string[]
   try {
     names = readdirSync(`/proc/${pid}/fd`).slice(0, mostDescriptors)
   } catch (error) {
-    // A process that is already gone hides nothing.
+    // Any other error means that the process has exited, so there is nothing to miss.
     return (error as NodeJS.ErrnoException).code !== 'EACCES'
   }
   for (const name of names) {
@@ -81,7 +87,7 @@ function addSockets(pid: number, inodes: Set<number>): boolean {
       const inode = /^socket:\[(\d+)\]$/.exec(readlinkSync(`/proc/${pid}/fd/${name}`))?.[1]
       if (inode !== undefined) inodes.add(Number(inode))
     } catch {
-      // The descriptor was closed meanwhile.
+      // The file descriptor was closed in the meantime.
     }
   }
   return true

@@ -1,32 +1,37 @@
-/** `preforkd herd watch`: looks at any running server once a second and prints what its kids did. */
+/**
+ * `preforkd herd watch`: samples any running server once per second and prints its kids' activity.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { UsageError } from '../../../errors.js'
 import { heading, linesOf, unseen } from './rates.js'
 import { type Sample, startOf, takeSample } from './sample.js'
 
-/** How to watch, and where to write. */
 export interface WatchOptions {
-  /** How many times to look, once a second; Infinity: until the signal. */
+  /** The number of samples to print; Infinity to run until `signal` aborts. */
   readonly seconds: number
   readonly write: (text: string) => void
-  /** Ends it. */
+  /** Stops watching. */
   readonly signal: AbortSignal
-  /** The height of the terminal, if each picture replaces the last one. undefined: plain lines. */
+  /**
+   * The terminal height, to redraw the screen for each sample. If undefined, lines are appended
+   * instead.
+   */
   readonly rows?: number | undefined
-  /** Milliseconds from one look to the next; a second by default. */
+  /** The sampling interval in milliseconds. Defaults to 1000. */
   readonly beat?: number
 }
 
 /** Moves the cursor to the top left corner and clears the screen. */
 const anew = '\u001b[H\u001b[J'
 
-/** How many lines are not for kids: heading, parent, total, and some for backlogs and remarks. */
+/** Lines reserved for the header, the parent, the total, backlogs and remarks. */
 const otherLines = 8
 
 /**
- * Watches a process and its kids. Settles when the time is over, when the signal comes, or when the process has ended,
- * which is printed. @throws UsageError if there is no such process
+ * Watches a process and its kids. Resolves when the time is up, the signal aborts, or the process
+ * exits, which is reported.
+ * @throws UsageError if the process does not exist
  */
 export async function watch(pid: number, options: WatchOptions): Promise<void> {
   const { seconds, write, signal, rows, beat = 1000 } = options
@@ -41,7 +46,7 @@ export async function watch(pid: number, options: WatchOptions): Promise<void> {
     try {
       await pause(next - performance.now(), undefined, { signal })
     } catch {
-      // Only the signal makes this throw.
+      // The signal was aborted; nothing else can throw here.
       return
     }
     const after = takeSample(pid, startedAt)

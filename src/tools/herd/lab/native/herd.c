@@ -1,8 +1,10 @@
 /*
- * The system calls of the lab: calls that block, which a server must never make, and memory that processes share. Used only
- * by src/tools/herd/lab/calls.ts. Built only on Linux, because the lab measures Linux.
+ * The lab's native addon: blocking system calls, which a real server must never make, and shared
+ * memory. Used only by src/tools/herd/lab/calls.ts. Built only on Linux, because the lab measures
+ * Linux.
  *
- * As in preforkd's own addon, each function makes one call and returns its result or a negated errno.
+ * As in preforkd's main addon, each function makes one system call and returns its result or a
+ * negated errno.
  */
 
 #include "napi.h"
@@ -17,20 +19,22 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-/* acceptBlocking(fd): waits if the listener is blocking. The new descriptor is close-on-exec and blocking. */
+/*
+ * acceptBlocking(fd): waits if the listener is blocking. The new fd is blocking and close-on-exec.
+ */
 static napi_value accept_blocking(napi_env env, napi_callback_info info) {
   int fd;
   CHECK(one_int(env, info, &fd));
   return outcome(env, accept4(fd, NULL, NULL, SOCK_CLOEXEC));
 }
 
-/* epollCreate(): close-on-exec. */
+/* epollCreate(): creates a close-on-exec epoll instance. */
 static napi_value epoll_open(napi_env env, napi_callback_info info) {
   (void)info;
   return outcome(env, epoll_create1(EPOLL_CLOEXEC));
 }
 
-/* epollAdd(epollFd, fd, exclusive): level-triggered, for reading. */
+/* epollAdd(epollFd, fd, exclusive): watches fd for level-triggered EPOLLIN. */
 static napi_value epoll_add(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int epoll_fd, fd;
@@ -45,7 +49,8 @@ static napi_value epoll_add(napi_env env, napi_callback_info info) {
 }
 
 /*
- * epollWait(epollFd, milliseconds): returns one ready descriptor. Negative: no time limit. -EAGAIN when the time is over.
+ * epollWait(epollFd, milliseconds): returns one ready fd, or -EAGAIN on timeout. A negative timeout
+ * means no limit.
  */
 static napi_value epoll_wait_one(napi_env env, napi_callback_info info) {
   int epoll_fd, milliseconds;
@@ -56,21 +61,21 @@ static napi_value epoll_wait_one(napi_env env, napi_callback_info info) {
   return outcome(env, count == -1 ? -1 : event.data.fd);
 }
 
-/* lockWaiting(fd): takes an exclusive flock, and waits for it. */
+/* lockWaiting(fd): blocks until it has an exclusive flock. */
 static napi_value lock_waiting(napi_env env, napi_callback_info info) {
   int fd;
   CHECK(one_int(env, info, &fd));
   return outcome(env, flock(fd, LOCK_EX));
 }
 
-/* unlock(fd) */
+/* unlock(fd): releases the flock. */
 static napi_value unlock_fd(napi_env env, napi_callback_info info) {
   int fd;
   CHECK(one_int(env, info, &fd));
   return outcome(env, flock(fd, LOCK_UN));
 }
 
-/* sleep(microseconds): the whole process sleeps. -EINTR if it was woken early. */
+/* sleep(microseconds): blocks the whole process. Returns -EINTR if a signal interrupts it. */
 static napi_value sleep_for(napi_env env, napi_callback_info info) {
   int microseconds;
   CHECK(one_int(env, info, &microseconds));
@@ -78,14 +83,17 @@ static napi_value sleep_for(napi_env env, napi_callback_info info) {
   return outcome(env, nanosleep(&duration, NULL));
 }
 
-/* timerSlack(nanoseconds): how much too late the kernel may end this thread's waits. */
+/* timerSlack(nanoseconds): sets by how much the kernel may delay this thread's timeouts. */
 static napi_value timer_slack(napi_env env, napi_callback_info info) {
   int nanoseconds;
   CHECK(one_int(env, info, &nanoseconds));
   return outcome(env, prctl(PR_SET_TIMERSLACK, (unsigned long)nanoseconds, 0UL, 0UL, 0UL));
 }
 
-/* memoryFile(): an empty file in memory without a name, close-on-exec. glibc has a function for it only from 2.27 on. */
+/*
+ * memoryFile(): creates a close-on-exec memfd. Uses syscall() because glibc has memfd_create() only
+ * since 2.27.
+ */
 static napi_value memory_file(napi_env env, napi_callback_info info) {
   (void)info;
   return outcome(env, syscall(SYS_memfd_create, "preforkd-herd", MFD_CLOEXEC));
@@ -97,8 +105,8 @@ static void unmap(napi_env env, void *data, void *hint) {
 }
 
 /*
- * mapShared(fd, size): the first bytes of a file as an ArrayBuffer, shared by all processes that map it. Unmapped when
- * JavaScript collects it.
+ * mapShared(fd, size): maps the start of a file with MAP_SHARED and returns it as an ArrayBuffer.
+ * It is unmapped when the buffer is garbage collected.
  */
 static napi_value map_shared(napi_env env, napi_callback_info info) {
   int fd, size;

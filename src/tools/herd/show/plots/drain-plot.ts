@@ -1,4 +1,4 @@
-/** Plot for the shape `burst`: how quickly the connections of a burst are answered. */
+/** Plots how quickly the connections of a burst are served, for the `burst` shape. */
 
 import { percentile } from '../../statistics/statistics.js'
 import { type Cell, metrics, summaryOf } from '../figures.js'
@@ -6,7 +6,7 @@ import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { linearScale, plain } from './scales.js'
 
-/** Draws the cells of `burst` with one number of kids. */
+/** Draws the `burst` cells of one kid count. */
 export function drainPlot(cells: readonly Cell[], title: string): Plot {
   const series = cells.map((cell): Series => {
     const points = answersOverTime(cell)
@@ -39,7 +39,9 @@ export function drainPlot(cells: readonly Cell[], title: string): Plot {
   })
 }
 
-/** For each number of answered connections, the time when it was reached: the median over the rounds. */
+/**
+ * For each number of served connections, the median time over all rounds at which it was reached.
+ */
 function answersOverTime({ rounds }: Cell): [number, number][] {
   const times = new Map<number, number[]>()
   for (const { drain } of rounds) {

@@ -1,4 +1,7 @@
-/** Draws lines with their names at the right. Used for switches, percentiles, drains and shares. */
+/**
+ * Draws a line chart with the series labels on the right. Used for the context switch, percentile,
+ * drain and Lorenz plots.
+ */
 
 import { type AxisNames, axes, type Box, nothing, type Plot, spread, width } from './plot.js'
 import type { Scale } from './scales.js'
@@ -7,35 +10,37 @@ import { colourOf } from './theme.js'
 
 type Point = readonly [x: number, y: number]
 
-/** One line. */
+/** One line of the chart. */
 export interface Series {
   readonly name: string
-  /** The number of its colour in the theme, if its name has none. */
+  /** The index of a theme color. By default the color is looked up by name. */
   readonly colour?: number
   readonly points: readonly Point[]
-  /** The range over all rounds: bars from one point to another, along either axis. */
+  /** Error bars for the range over all rounds. Each runs between two points, along either axis. */
   readonly ranges?: readonly (readonly [from: Point, to: Point])[]
 }
 
-/** Everything for a line plot. */
+/** The data and options of a line chart. */
 export interface LinePlot {
   readonly title: string
   readonly description: string
   readonly names: AxisNames
   readonly series: readonly Series[]
-  /** Makes an axis from all its values and its first and last pixel. */
+  /** Creates the scale of an axis from all its values and its first and last pixel. */
   readonly x: (values: readonly number[], ends: readonly [number, number]) => Scale
   readonly y: (values: readonly number[], ends: readonly [number, number]) => Scale
-  /** Whether each point is marked. */
+  /** Whether to draw a marker at each point. */
   readonly dots?: boolean
-  /** Whether to draw steps: a value holds until the next one. */
+  /** Whether to draw a step chart, in which each value holds until the next one. */
   readonly steps?: boolean
   /**
-   * All lines end at the same height. So the names are ordered by where the lines end, and each has a piece of its line
-   * beside it.
+   * Set if all lines end at the same height. The labels are then sorted by where the lines end, and
+   * each gets a color swatch.
    */
   readonly level?: boolean
-  /** How many pixels to move ranges sideways, so that they do not cover each other. */
+  /**
+   * The horizontal offset between the error bars of different series, so that they do not overlap.
+   */
   readonly apart?: number
 }
 
@@ -43,7 +48,7 @@ export const box: Box = { left: 52, right: 318, top: 50, bottom: 290 }
 const height = 334
 const nameAt = box.right + 16
 
-/** Draws the plot. Series without points are left out. */
+/** Draws the chart, skipping series without points. */
 export function linePlot(plot: LinePlot): Plot {
   const { title, description, names, dots = false, steps = false, level = false, apart = 0 } = plot
   const series = plot.series
@@ -62,7 +67,7 @@ export function linePlot(plot: LinePlot): Plot {
   const place = ([px, py]: Point): [number, number] => [x.at(px), y.at(py)]
   const ends = series.map(({ points }) => place(points.at(-1) as Point))
   const heights = spread(
-    // This adds almost nothing to the height, but puts the names in order.
+    // Dividing by 1000 barely changes the height, but sorts the labels by x.
     ends.map(([x, y]) => (level ? box.top + x / 1000 : y)),
     15,
     box.top + 4,
@@ -93,23 +98,23 @@ function dot([cx, cy]: readonly [number, number]): string {
   return element('circle', { class: 'dot', cx, cy, r: 3 })
 }
 
-/** Draws the line from the end of a curve to its name. */
+/** Draws the leader line from the end of a curve to its label. */
 function leader(x: number, y: number, nameY: number): string {
   const points = [[x, y] as const, [box.right + 3, y] as const, [nameAt - 3, nameY] as const]
   return path(points, { class: 'leader' })
 }
 
-/** Draws a piece of the line beside its name. */
+/** Draws a short sample of the line next to its label. */
 function swatch(y: number): string {
   return path([[nameAt - 13, y] as const, [nameAt - 4, y] as const], { class: 'curve' })
 }
 
-/** Draws a bar from the smallest to the largest value of all rounds. */
+/** Draws an error bar from the minimum to the maximum over all rounds. */
 export function range([x1, y1]: Point, [x2, y2]: Point, aside = 0): string {
   return element('line', { class: 'range', x1: x1 + aside, y1, x2: x2 + aside, y2 })
 }
 
-/** A value holds until the next one. */
+/** Inserts corner points so that each value holds until the next one. */
 function stepped(points: readonly Point[]): Point[] {
   return points.flatMap((point, i): Point[] => {
     const before = points[i - 1]

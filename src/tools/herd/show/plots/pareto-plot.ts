@@ -1,4 +1,4 @@
-/** Plot: the CPU cost of a connection against the latency of the slowest ones. Lower left is better. */
+/** Plots CPU time per connection against p99 latency. Lower left is better. */
 
 import { type Cell, metrics, summaryOf } from '../figures.js'
 import { box, range } from './line-plot.js'
@@ -7,7 +7,7 @@ import { logScale, time } from './scales.js'
 import { element, label, path } from './svg.js'
 import { colourOf } from './theme.js'
 
-/** Draws the cells of one shape with one number of kids. */
+/** Draws the cells of one shape and kid count. */
 export function paretoPlot(cells: readonly Cell[], title: string): Plot {
   const description =
     'CPU time of kids and parent per connection versus p99 latency; crosses show the range across rounds. The dashed line joins the strategies that no other beats on both.'
@@ -59,7 +59,9 @@ export function paretoPlot(cells: readonly Cell[], title: string): Plot {
   return { title, description, width, height: 334, body: frame + best + drawn.join('') }
 }
 
-/** Finds the points that no other point beats in both values, as steps from left to right. (In pixels, larger is lower.) */
+/**
+ * Returns the Pareto front as steps from left to right. In pixels, a larger y is a lower latency.
+ */
 function frontOf(points: readonly (readonly [number, number])[]): [number, number][] {
   const front: [number, number][] = []
   for (const [x, y] of [...points].sort(([ax, ay], [bx, by]) => ax - bx || by - ay)) {

@@ -1,4 +1,4 @@
-/** Plot: latency by percentile. The axis gives more room to the slowest connections, as HdrHistogram does. */
+/** Plots latency by percentile. Like HdrHistogram, it stretches the axis toward the tail. */
 
 import type { MeasurementLine } from '../../results.js'
 import { type Cell, metrics, summaryOf } from '../figures.js'
@@ -6,7 +6,7 @@ import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { logScale, type Scale, time } from './scales.js'
 
-/** Draws the cells of one shape with one number of kids. */
+/** Draws the cells of one shape and kid count. */
 export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
   const series = cells.map((cell): Series => {
     const p99 = summaryOf(cell, metrics.p99)
@@ -36,17 +36,17 @@ export function percentilesPlot(cells: readonly Cell[], title: string): Plot {
   })
 }
 
-/** An axis for the part of the connections that were answered within a time, given as 1 / (1 - part). */
+/** A percentile axis. A fraction p of the connections is given as 1 / (1 - p). */
 export function partScale(values: readonly number[], ends: readonly [number, number]): Scale {
   const most = values.reduce((a, b) => Math.max(a, b), 10)
   return logScale([1, most], ends, ofOneIn, decades(most))
 }
 
-/** 99 % on an axis of 1 / (1 - p): one connection in a hundred is slower. */
+/** The position of p99 on an axis of 1 / (1 - p). */
 const at99 = 100
 
 function ofOneIn(n: number): string {
-  // No label at 0 %: it says nothing and would overlap the next one.
+  // A label at 0 % would add nothing and overlap the next one.
   return n === 1 ? '' : `${Number((100 - 100 / n).toPrecision(12))} %`
 }
 
@@ -56,10 +56,10 @@ function decades(most: number): number[] {
   return most > 1e5 ? ticks.filter((n) => n !== 2) : ticks
 }
 
-/** The largest number of points in a curve. */
+/** The number of segments in a curve. */
 const resolution = 90
 
-/** [1 / (1 - p), microseconds], up to the point where only one connection is slower. */
+/** Returns [1 / (1 - p), microseconds] points, up to where only one connection is slower. */
 function latencyByPercentile(rounds: readonly MeasurementLine[]): [number, number][] {
   const buckets = new Map<number, number>()
   for (const { histogram } of rounds) {

@@ -1,23 +1,23 @@
-/** The frame of every plot: title, axes, space for names, and the SVG file. */
+/** What all plots share: the SVG frame, the title, the axes and label placement. */
 
 import type { Scale } from './scales.js'
 import { element, escaped, label } from './svg.js'
 import { plotCss, themeCss } from './theme.js'
 
-/** A drawn plot. */
+/** A rendered plot. */
 export interface Plot {
   readonly title: string
-  /** Describes the plot for people who cannot see it. */
+  /** Alternative text for screen readers. */
   readonly description: string
   readonly width: number
   readonly height: number
   readonly body: string
 }
 
-/** The width of every plot. Its text can still be read on a screen of 375 pixels. */
+/** The width of every plot. Its text is still legible on a 375-pixel screen. */
 export const width = 440
 
-/** The part of a plot inside its axes. */
+/** The area inside the axes of a plot. */
 export interface Box {
   readonly left: number
   readonly right: number
@@ -25,7 +25,9 @@ export interface Box {
   readonly bottom: number
 }
 
-/** Makes the `svg` element. With `alone` it is a complete file with its own colours. */
+/**
+ * Renders the `svg` element. With `standalone` it is a complete file that includes its own styles.
+ */
 export function svgOf(plot: Plot, alone: boolean): string {
   const { title, description, height, body } = plot
   const style = alone ? element('style', {}, `${themeCss('svg')}${plotCss}`) : ''
@@ -47,19 +49,19 @@ export function svgOf(plot: Plot, alone: boolean): string {
   )
 }
 
-/** The plot if there is nothing to draw. */
+/** A placeholder for a plot without data. */
 export function nothing(title: string, description: string): Plot {
   const body = label(width / 2, 62, 'nothing was measured', { class: 'soft middle' })
   return { title, description, width, height: 100, body }
 }
 
 export interface AxisNames {
-  /** What the axis shows, with its unit. */
+  /** The axis title, including the unit. */
   readonly x: string
   readonly y: string
 }
 
-/** Draws both axes with grid, ticks and names. */
+/** Draws both axes with grid lines, tick labels and titles. */
 export function axes(box: Box, x: Scale, y: Scale, names: AxisNames): string {
   const { left, right, top, bottom } = box
   const parts: string[] = []
@@ -79,7 +81,9 @@ export function axes(box: Box, x: Scale, y: Scale, names: AxisNames): string {
   return parts.join('')
 }
 
-/** Heights for the names beside their lines: as close as possible to the wanted ones, without overlap. */
+/**
+ * Returns a y position for each label, as close as possible to the preferred one without overlap.
+ */
 export function spread(
   wanted: readonly number[],
   gap: number,

@@ -1,4 +1,4 @@
-/** Decides which plots a run has. Each gets a file name, a section and a sentence that explains it. */
+/** Selects the plots for a run, and gives each a file name, a section and a caption. */
 
 import type { ResultLine, TimelineLine } from '../../results.js'
 import type { ShapeName } from '../../shapes.js'
@@ -13,13 +13,13 @@ import type { Plot } from './plot.js'
 import { queuePlot } from './queue-plot.js'
 import { switchesPlot } from './switches-plot.js'
 
-/** Plots that share one explanation. */
+/** Plots that share a heading and a caption. */
 export interface PlotGroup {
   readonly heading: string
   readonly sentence: string
-  /** The shapes whose warnings belong to these plots. */
+  /** The shapes whose warnings apply to these plots. */
   readonly shapes: readonly ShapeName[]
-  /** Each plot with the name of its file, without `.svg`. */
+  /** Each plot with its file name, without `.svg`. */
   readonly plots: readonly (readonly [file: string, plot: Plot])[]
 }
 
@@ -28,8 +28,9 @@ type Draw = (cells: readonly Cell[], title: string) => Plot
 const words = { lab: 'the lab', server: 'servers' } as const
 
 /**
- * `stall` shows connections behind a busy kid, and `saturate` whether clients wait for kids at all. A burst is over between
- * two looks, so its drain is drawn instead. The other shapes have almost no queue.
+ * The shapes that get a backlog plot. `stall` shows connections stuck behind a busy kid, and
+ * `saturate` whether clients wait for kids at all. A burst ends between two samples, so it gets a
+ * drain plot instead. The other shapes have almost no backlog.
  */
 const queueShapes: readonly ShapeName[] = ['stall', 'saturate']
 
@@ -37,7 +38,7 @@ function hasQueue({ rounds }: Cell): boolean {
   return rounds.some(({ queueDepth }) => queueDepth.length > 0)
 }
 
-/** All plots for which there is data. */
+/** Returns all plots for which there is data. */
 export function plotsOf(lines: readonly ResultLine[]): PlotGroup[] {
   const cells = cellsOf(lines)
   const groups: PlotGroup[] = [
@@ -102,8 +103,8 @@ export function plotsOf(lines: readonly ResultLine[]): PlotGroup[] {
 }
 
 /**
- * One plot for each shape and number of kids. The lab's strategies and servers get separate plots, because they cannot be
- * compared.
+ * One plot per shape and kid count. The lab's strategies and the real servers get separate plots,
+ * because they are not comparable.
  */
 function byShape(
   cells: readonly Cell[],
@@ -138,7 +139,7 @@ function byKind(cells: readonly Cell[]): [Cell['kind'], Cell[]][] {
     .filter(([, mine]) => mine.length > 0)
 }
 
-/** In the usual order of strategies. */
+/** One timeline plot per strategy, in the standard order. */
 function strips(lines: readonly ResultLine[]): [string, Plot][] {
   const place = ({ strategy }: TimelineLine) => strategyNames.indexOf(strategy)
   return lines

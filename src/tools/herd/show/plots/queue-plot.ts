@@ -1,4 +1,7 @@
-/** Plot: how many connections wait over time, with one row for each strategy. Used for shapes that build up a queue. */
+/**
+ * Plots the backlog over time, with one row per strategy. Used for the shapes that build up a
+ * backlog.
+ */
 
 import { type QueueSample, thinned } from '../../queue-samples.js'
 import type { MeasurementLine } from '../../results.js'
@@ -11,8 +14,8 @@ import { colourOf } from './theme.js'
 const row = { height: 46, tall: 32, left: 122, right: 322, top: 46 }
 
 /**
- * Draws the cells of one shape with one number of kids. It shows one round, because a mean over rounds would show no real
- * moment.
+ * Draws the cells of one shape and kid count. It shows a single round, because an average over
+ * rounds would not show anything that really happened.
  */
 export function queuePlot(cells: readonly Cell[], title: string): Plot {
   const round = ordinaryRound(cells)
@@ -25,7 +28,8 @@ export function queuePlot(cells: readonly Cell[], title: string): Plot {
   if (rows.length === 0) return nothing(title, description)
   const all = rows.flatMap(({ samples }) => samples)
   const bottom = row.top + rows.length * row.height
-  // The last connections end a little after the load. Do not add a tick for them.
+  // The last connections end slightly after the load does. Scale down so that they add no extra
+  // tick.
   const x = linearScale(
     all.map(([ms]) => ms / 1.05),
     [row.left, row.right],
@@ -74,9 +78,8 @@ export function queuePlot(cells: readonly Cell[], title: string): Plot {
 }
 
 /**
- * Chooses the round to show. All rows show the same round, because only within a round are the arrivals the same. Among the
- * rounds that most rows have, this is the one with the median number of waiting connections: neither the calmest nor the
- * worst.
+ * Chooses the round to show. All rows show the same round, because arrivals are identical only
+ * within a round. Of the rounds that the most rows have, it picks the one with the median backlog.
  */
 function ordinaryRound(cells: readonly Cell[]): number | undefined {
   const rounds = new Map<number, MeasurementLine[]>()
@@ -96,7 +99,10 @@ function meanOf(samples: readonly QueueSample[]): number {
   return samples.reduce((sum, [, depth]) => sum + depth, 0) / samples.length
 }
 
-/** The outline of the area below the samples. Each sample holds until the next one, and the last for an average time. */
+/**
+ * The outline of the area under the samples. Each sample holds until the next one, and the last for
+ * the average interval.
+ */
 function outline(
   samples: readonly QueueSample[],
   x: (ms: number) => number,
@@ -112,7 +118,7 @@ function outline(
   return [[x(first), base], ...steps, [x(last + each), base]]
 }
 
-/** The largest depth in the calmest and in the worst round. */
+/** Describes the range of the peak backlog over all rounds. */
 function longestByRound(cell: Cell): string {
   const longest = summaryOf(cell, metrics.longestQueue)
   if (longest === null || cell.rounds.length < 2) return ''

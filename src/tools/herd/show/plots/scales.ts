@@ -1,18 +1,18 @@
-/** Places values on axes, chooses ticks, and writes numbers. Used by all plots. */
+/** Axis scales, tick selection and number formatting for all plots. */
 
-/** Writes a value on an axis, with its unit if it has one. */
+/** Formats an axis value, with its unit if it has one. */
 export type Format = (value: number) => string
 
-/** An axis: turns values into pixels. */
+/** Maps the values of an axis to pixels. */
 export interface Scale {
-  /** The pixel of a value. A value beyond the axis is put at its end. */
+  /** Converts a value to a pixel position, clamped to the ends of the axis. */
   at(value: number): number
   readonly ticks: readonly Tick[]
 }
 
 export interface Tick {
   readonly value: number
-  /** Empty if the line has no number. */
+  /** Empty for an unlabeled tick. */
   readonly label: string
 }
 
@@ -30,7 +30,7 @@ export function linearScale(values: readonly number[], [from, to]: Ends, format:
   return { ticks, at: (value) => from + ((to - from) * clamp(value, 0, end)) / end }
 }
 
-/** The step for three to six ticks: 1, 2 or 5 times a power of ten. */
+/** A step that gives three to six ticks: 1, 2 or 5 times a power of ten. */
 function niceStep(most: number): number {
   const rough = most / 5
   const power = 10 ** Math.floor(Math.log10(rough))
@@ -39,8 +39,8 @@ function niceStep(most: number): number {
 }
 
 /**
- * A logarithmic axis that ends at round numbers. Zero and negative values are put at its lower end. With `at`, the ticks
- * are exactly there.
+ * A logarithmic axis that ends at round numbers. Zero and negative values map to its lower end.
+ * `tickValues` overrides the automatic ticks.
  */
 export function logScale(
   values: readonly number[],
@@ -49,7 +49,7 @@ export function logScale(
   at?: readonly number[],
 ): Scale {
   const above = values.filter((value) => Number.isFinite(value) && value > 0)
-  // A loop, because there may be too many values for the arguments of Math.min.
+  // Use a loop, because there may be too many values to spread into Math.min.
   let least = Number.POSITIVE_INFINITY
   let most = 0
   for (const value of above) {
@@ -76,12 +76,12 @@ function ticksAt(at: readonly number[], low: number, high: number, format: Forma
     .map((value) => ({ value, label: format(value) }))
 }
 
-/** The round numbers between two powers of ten. */
+/** The round multipliers within one decade. */
 const roundNumbers = [1, 1.5, 2, 3, 5, 7, 10]
 
 /**
- * The ticks of a logarithmic axis. One decade gets all round numbers. A few get 1, 2 and 5. More get only powers of ten,
- * and very many only some of these.
+ * The ticks of a logarithmic axis: all round numbers for a single decade, 1, 2 and 5 for a few
+ * decades, and only powers of ten for more. On a long axis only some ticks are labeled.
  */
 function logTicks(low: number, high: number, format: Format): Tick[] {
   const [first, last] = [Math.floor(Math.log10(low) + 1e-9), Math.ceil(Math.log10(high) - 1e-9)]
@@ -116,7 +116,10 @@ function clamp(value: number, low: number, high: number): number {
   return Math.min(high, Math.max(low, value))
 }
 
-/** Three digits, or all digits before the point: 0.0123, 1.23, 12.3, 1234. */
+/**
+ * Formats a number with up to three significant digits, but never rounds its integer part: 0.012,
+ * 1.23, 12.3, 1234.
+ */
 export function plain(value: number): string {
   if (value === 0) return '0'
   const size = Math.abs(value)
@@ -131,14 +134,14 @@ function dropZeros(text: string): string {
   return text.includes('.') ? text.replace(/\.?0+$/, '') : text
 }
 
-/** Writes microseconds in a suitable unit: 150 us, 1.5 ms, 2 s. */
+/** Formats microseconds in a suitable unit: 150 us, 1.5 ms, 2 s. */
 export function time(us: number): string {
   if (us < 999.5) return `${plain(us)} \u00b5s`
   if (us < 999_500) return `${plain(us / 1000)} ms`
   return `${plain(us / 1_000_000)} s`
 }
 
-/** A part of 1 as a percentage. */
+/** Formats a fraction as a percentage. */
 export function percent(part: number): string {
   return `${plain(part * 100)} %`
 }

@@ -1,4 +1,4 @@
-/** The timelines of a run as text, side by side. The lab prints them last in a terminal. */
+/** Renders the timelines of a run as text, side by side. The lab prints them last in a terminal. */
 
 import type { ResultLine } from '../../results.js'
 import { strategyNames } from '../../strategies.js'
@@ -6,10 +6,10 @@ import { timelineText } from '../timeline.js'
 
 const abreast = 3
 const width = 46
-/** More kids would fill pages with circles. The report shows them. */
+/** More kids than this would fill pages of the terminal. The HTML report still shows them. */
 const mostKids = 16
 
-/** Three strategies side by side, one line for each kid; undefined if there is none to show. */
+/** Formats three timelines per row, with one line per kid. Returns undefined if there are none. */
 export function stripsText(lines: readonly ResultLine[]): string | undefined {
   const strips = lines
     .filter((line) => line.type === 'timeline')

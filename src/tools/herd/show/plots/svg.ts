@@ -1,12 +1,15 @@
-/** Writes elements of SVG and HTML as text, with everything escaped. Used by all plots and by the report. */
+/** Builds SVG and HTML elements as escaped strings, for the plots and the report. */
 
 export type Attributes = Readonly<Record<string, string | number | undefined>>
 
-/** Makes text safe for content or an attribute: without markup and without characters that XML forbids. */
+/**
+ * Escapes text for use as content or as an attribute value, and replaces characters that XML
+ * forbids.
+ */
 export function escaped(text: string): string {
   return (
     text
-      // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what XML forbids.
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: XML forbids exactly these characters.
       .replaceAll(/[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]|\p{Surrogate}/gu, '\ufffd')
       .replaceAll('&', '&amp;')
       .replaceAll('<', '&lt;')
@@ -16,7 +19,7 @@ export function escaped(text: string): string {
   )
 }
 
-/** An element. Its content must already be markup. Attributes that are undefined are left out. */
+/** Builds an element. `content` must already be escaped. Undefined attributes are omitted. */
 export function element(name: string, attributes: Attributes, ...content: string[]): string {
   const all = Object.entries(attributes)
     .filter(([, value]) => value !== undefined)
@@ -28,12 +31,12 @@ export function element(name: string, attributes: Attributes, ...content: string
   return content.length === 0 ? `<${name}${all}/>` : `<${name}${all}>${content.join('')}</${name}>`
 }
 
-/** Text in a plot. */
+/** Builds an SVG `text` element. */
 export function label(x: number, y: number, text: string, attributes: Attributes = {}): string {
   return element('text', { x, y, ...attributes }, escaped(text))
 }
 
-/** Draws a path through points; empty without points. */
+/** Builds an SVG path through the points; an empty string if there are none. */
 export function path(
   points: readonly (readonly [number, number])[],
   attributes: Attributes,
@@ -43,7 +46,9 @@ export function path(
   return element('path', { d: d.join(''), ...attributes })
 }
 
-/** Rounds to a hundredth of a pixel. Throws if the value is no finite number: that is a defect of the plot. */
+/**
+ * Rounds to a hundredth of a pixel. Throws on NaN or Infinity, which would be a bug in the plot.
+ */
 function coordinate(value: number): string {
   if (!Number.isFinite(value)) throw new RangeError(`${value} in a plot`)
   return `${Math.round(value * 100) / 100}`

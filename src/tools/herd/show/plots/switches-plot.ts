@@ -1,11 +1,14 @@
-/** Plot: context switches per connection against the number of kids. A line that rises shows a herd. */
+/**
+ * Plots context switches per connection against the number of kids. A rising line indicates a
+ * thundering herd.
+ */
 
 import { type Cell, metrics, summaryOf } from '../figures.js'
 import { linePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { logScale, plain } from './scales.js'
 
-/** Draws the cells of a sweep. */
+/** Draws the cells of the `sweep` shape. */
 export function switchesPlot(cells: readonly Cell[], title: string): Plot {
   const kids = [...new Set(cells.map(({ kids }) => kids))].sort((a, b) => a - b)
   const names = [...new Set(cells.map(({ strategy }) => strategy))]

@@ -1,12 +1,14 @@
-/** The colours of the plots, light and dark. Used by every SVG file, and once by the report. */
+/**
+ * The light and dark color themes of the plots. Embedded in every SVG file, and once in the report.
+ */
 
 import type { StrategyName } from '../../strategies.js'
 
 /*
- * Each strategy has a colour of its own, in the order of the table below. The first eight follow Okabe and Ito: almost
- * everyone can tell them apart. Yellow and orange are darker here, so that they can be seen on white. The last four are those
- * of servers, which never appear in one plot with the others. No plot depends on colour, because every line has its name
- * beside it.
+ * One color per strategy, in the order of the table below. The first eight follow the
+ * colorblind-safe Okabe-Ito palette, with yellow and orange darkened to show up on white. The last
+ * four are for the real servers, which never share a plot with the others. No plot relies on color
+ * alone, because every line is labeled.
  */
 const light = [
   ...['#20252b', '#c8500a', '#d99000', '#0067a8', '#b4568f', '#8a7a00', '#00865f', '#3d9fd6'],
@@ -32,7 +34,7 @@ const colours: Readonly<Record<StrategyName, number>> = {
   'cluster-reuseport': 11,
 }
 
-/** The CSS class for a strategy's colour. An unknown name is grey. */
+/** The CSS class for a strategy's color. Unknown names are gray. */
 export function colourOf(name: string): string {
   const number = Object.hasOwn(colours, name) ? colours[name as StrategyName] : undefined
   return number === undefined ? 'c-other' : `c${number}`
@@ -51,13 +53,13 @@ const darkVariables = variables(
   '--ink:#e9edf1;--soft:#a4aeb9;--line:#313942;--edge:#6b7682;--paper:#181d23;--page:#0f1317;--alarm:#ffb27a;--alarm-paper:#33230f;',
 )
 
-/** The colour variables, for the element that `selector` finds. */
+/** The CSS color variables, scoped to `selector`. */
 export function themeCss(selector: string): string {
   return `${selector}{color-scheme:light dark;${lightVariables}}
 @media (prefers-color-scheme:dark){${selector}{${darkVariables}}}`
 }
 
-/** The style of the parts of a plot. */
+/** The CSS rules for the elements of a plot. */
 export const plotCss = `
 .plot{font:12px system-ui,sans-serif}
 .plot text{fill:var(--ink)}
