@@ -1,4 +1,7 @@
-/** Lines of the access log: whatever a client sends, one line of printable ASCII that fits into a pipe. */
+/**
+ * Access log lines: whatever a client sends becomes one line of printable ASCII that fits into an
+ * atomic pipe write.
+ */
 
 import { test } from 'tap'
 import { accessLine, type Exchange } from '../../../src/features/access-log/access-lines.js'
@@ -12,7 +15,7 @@ const plain: Exchange = {
   ...{ kid: 3, request: 2, waited: 7 },
 }
 
-test('any text of a client gives one whole line', async (t) => {
+test('access log: any client input yields exactly one printable line', async (t) => {
   const text = fc.oneof(
     fc.string({ unit: 'binary', maxLength: 9_000 }),
     fc.nat(9_000).map((length) => '\xff'.repeat(length)),
@@ -35,7 +38,7 @@ test('any text of a client gives one whole line', async (t) => {
   t.pass()
 })
 
-test('JSON has all fields by name', async (t) => {
+test('access log: the JSON format has every field', async (t) => {
   t.strictSame(JSON.parse(accessLine({ ...plain, url: '/é' }, times, 'json')), {
     time: '1970-01-01T00:00:00.000Z',
     ...{ address: '192.0.2.1', method: 'GET', url: '/é', protocol: 'HTTP/1.1', userAgent: 'a' },
@@ -43,7 +46,7 @@ test('JSON has all fields by name', async (t) => {
   })
 })
 
-test('the status of a CGI response', async (t) => {
+test('access log: the status is parsed from a CGI response', async (t) => {
   for (const [text, status] of [
     ['', 499],
     ['Status: 404 Not Found\r\n\r\nStatus: 200', 404],

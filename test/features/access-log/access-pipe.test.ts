@@ -1,4 +1,4 @@
-/** The pipe of the access log: a kid that never waits for it, and a parent that believes nothing. */
+/** The access log pipe: the kid never blocks on it, and the parent trusts nothing that it reads. */
 
 import { type Test, test } from 'tap'
 import { AccessPipe } from '../../../src/features/access-log/kid/access-pipe.js'
@@ -7,7 +7,7 @@ import { openPipe, read, setNonBlocking, write } from '../../../src/system/descr
 import { until } from '../../harness/processes.js'
 import { pipe } from '../../system/sockets.js'
 
-test('what no kid of ours writes is escaped and cut', async (t) => {
+test('access pipe: the parent escapes control characters and truncates long lines', async (t) => {
   const heard: string[] = []
   let lines = 0
   const hear = (text: string, count: number) => {
@@ -28,7 +28,7 @@ test('what no kid of ours writes is escaped and cut', async (t) => {
   }
 })
 
-test('each byte that a terminal may obey is escaped, also if it comes alone', async (t) => {
+test('access pipe: every non-printable byte is escaped, even on its own', async (t) => {
   const passed: number[] = []
   for (let byte = 0; byte < 256; byte++) {
     const line = Buffer.of(byte, 0x0a)
@@ -37,7 +37,7 @@ test('each byte that a terminal may obey is escaped, also if it comes alone', as
   t.strictSame(passed, [0x0a, ...Array.from({ length: 95 }, (_, at) => 0x20 + at)])
 })
 
-/** The end of a kid, and the lines that it says it has lost. */
+/** The kid's end of a pipe, and the drop counts that it reports. */
 function ofKid(t: Test) {
   const { readFd, writeFd } = pipe(t)
   setNonBlocking(readFd, true)
@@ -45,10 +45,10 @@ function ofKid(t: Test) {
   return { readFd, lost, pipe: new AccessPipe(writeFd, (lines) => lost.push(lines)) }
 }
 
-test('a kid that ends waits for its parent a while, and says what it could not write', async (t) => {
+test('AccessPipe: an exiting kid waits briefly for its parent, and reports what it could not write', async (t) => {
   const { readFd, pipe, lost } = ofKid(t)
   const line = `${'x'.repeat(1_023)}\n`
-  // 64 of them fill the pipe.
+  // 64 of these lines fill the pipe.
   for (let number = 0; number < 100; number++) pipe.write(line)
   await pipe.written(30)
   t.strictSame(lost, [])
@@ -60,33 +60,33 @@ test('a kid that ends waits for its parent a while, and says what it could not w
     isWritten = true
   })
   await new Promise((resolve) => setImmediate(resolve))
-  t.notOk(isWritten, 'not before the parent has read')
+  t.notOk(isWritten, 'the flush waits until the parent has read')
   for (let bytes = 0; bytes < 164 * 1_024; ) {
-    // Nothing to read is an answer too.
+    // A negative result (EAGAIN) counts as 0 bytes.
     bytes += Math.max(0, read(readFd, Buffer.alloc(4_096)))
     await new Promise((resolve) => setImmediate(resolve))
   }
   await written
   pipe.end()
-  t.strictSame(lost, [36], 'nothing more')
+  t.strictSame(lost, [36], 'no further lines were dropped')
 })
 
-test('a kid whose pipe is full keeps some lines, loses the others, and says so', async (t) => {
+test('AccessPipe: with a full pipe, a kid buffers some lines, drops the rest, and reports them', async (t) => {
   const { readFd, pipe, lost } = ofKid(t)
   const line = (number: number) => `${String(number).padStart(4_090)}\n`
-  // A pipe has room for 16 of them, and 64 wait.
+  // The pipe holds 16 of these lines, and the kid buffers 64.
   for (let number = 0; number < 1_100; number++) pipe.write(line(number))
   t.strictSame(lost, [])
   const buffer = Buffer.alloc(65_536)
   let text = ''
   await until(() => {
-    // Nothing to read is an answer too.
+    // A negative result (EAGAIN) counts as 0 bytes.
     const bytes = lost.length === 0 ? read(readFd, buffer) : 0
     if (bytes > 0) text += buffer.toString('latin1', 0, bytes)
     return lost.length > 0
-  }, 'the losses to be told')
+  }, 'the drops to be reported')
   text += buffer.toString('latin1', 0, Math.max(0, read(readFd, buffer)))
   const numbers = text.trim().split('\n').map(Number)
-  t.strictSame(numbers, [...numbers.keys()], 'the first ones have come, in order')
+  t.strictSame(numbers, [...numbers.keys()], 'the first lines arrived, in order')
   t.equal(numbers.length + (lost[0] as number), 1_100)
 })

@@ -1,11 +1,14 @@
-/** What proxies say of a client counts only if they are trusted, and only as far as they can know it. */
+/**
+ * X-Forwarded-For and X-Request-Start count only from trusted proxies, and only as far as those can
+ * vouch for them.
+ */
 
 import { test } from 'tap'
 import { Forwarded } from '../../../src/features/access-log/kid/forwarded.js'
 
 const forwarded = new Forwarded(['loopback', '10.0.0.0/8'])
 
-test('the client is the last address that no trusted proxy has', async (t) => {
+test('X-Forwarded-For: the client is the last address that is not a trusted proxy', async (t) => {
   for (const [peer, named, client] of [
     ['127.0.0.1', '192.0.2.7', '192.0.2.7'],
     ['127.0.0.1', undefined, '127.0.0.1'],
@@ -29,7 +32,7 @@ test('the client is the last address that no trusted proxy has', async (t) => {
   }
 })
 
-test('the time at which the proxy got the request may have any usual unit', async (t) => {
+test('X-Request-Start: may be in seconds, milliseconds or microseconds', async (t) => {
   const begun = Date.now() - 2_000
   const ago = (factor: number) => begun * factor
   const waited = (peer: string, said: string) =>
@@ -38,8 +41,8 @@ test('the time at which the proxy got the request may have any usual unit', asyn
     const time = waited('127.0.0.1', said) ?? 0
     t.ok(time >= 1_999 && time <= Date.now() - begun + 1, `${said}: ${time} ms`)
   }
-  t.equal(waited('192.0.2.1', `${ago(1)}`), undefined, 'a stranger says nothing')
-  t.equal(waited('127.0.0.1', `${Date.now() + 9_000}`), 0, 'a clock that is ahead')
+  t.equal(waited('192.0.2.1', `${ago(1)}`), undefined, 'the header of an untrusted peer is ignored')
+  t.equal(waited('127.0.0.1', `${Date.now() + 9_000}`), 0, 'a proxy clock that is ahead gives 0')
   for (const said of ['', 't=', 'soon', '1', `${Date.now() - 4e6}`]) {
     t.equal(waited('127.0.0.1', said), undefined, said)
   }

@@ -1,4 +1,7 @@
-/** The admin interface of a server in this process: what it shows, whom it lets in, and what it does when asked. */
+/**
+ * The admin interface of an in-process server: what it reports, which clients it admits, and the
+ * commands that it runs.
+ */
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -9,7 +12,7 @@ import { handler, type Served, socketPath, withServer } from '../../harness/serv
 import { adminAt, ask, askUntil, Subscription } from './asking.js'
 import { faultsOf, hasPromtool } from './promtool.js'
 
-/** What a balancer hears. */
+/** Returns the server's reply to an agent-check. */
 async function agentOf(served: Served): Promise<string> {
   return (await new Client(await adminAt(served, 'agent')).outcome).text
 }
@@ -18,7 +21,7 @@ let control = ''
 let metrics = ''
 
 withServer(
-  'a server shows what it does, and does what it is asked',
+  "admin: reports the server's state and runs its commands",
   (t) => {
     control = `${socketPath(t)}.control`
     return {
@@ -37,7 +40,7 @@ withServer(
     const client = served.client()
     const pid = Number(await client.answered)
 
-    t.equal(statSync(control).mode & 0o777, 0o600, 'only its user may connect')
+    t.equal(statSync(control).mode & 0o777, 0o600, "only the server's user may connect")
     const { json: whole } = await ask(control, '/status')
     t.match(whole, {
       name: 'shown',
@@ -54,14 +57,17 @@ withServer(
     )
     const holder = whole.kids.find((kid: { pid: number }) => kid.pid === pid)
     t.match(holder, { held: 1, slots: 2, state: 'idle', label: /^holds \d+$/ })
-    t.ok(holder.oldest > whole.startedAt && holder.oldest <= whole.now, 'how old its connection is')
+    t.ok(
+      holder.oldest > whole.startedAt && holder.oldest <= whole.now,
+      'the age of its oldest connection is reported',
+    )
     const { json: kid } = await ask(control, `/kids/${holder.number}`)
     t.match(kid.connections, [{ count: 1, label: holder.label, since: Number }])
-    t.match(kid.connections[0].clients, [/^127\.0\.0\.1:\d+$/], 'who the client is')
+    t.match(kid.connections[0].clients, [/^127\.0\.0\.1:\d+$/], "the client's address is reported")
     const samples = await askUntil(control, '/samples', (json) => json.length > 0)
     t.match(samples[0], { accepted: Number, waiting: Number, states: { idle: Number } })
 
-    t.comment('in the words of others')
+    t.comment('Prometheus, PHP-FPM and Apache formats')
     const { text: page, headers: typed } = await ask(control, '/metrics')
     t.match(typed['content-type'], /^text\/plain; version=0\.0\.4/)
     metrics = page
@@ -93,7 +99,7 @@ withServer(
     for (const path of ['/healthz', '/readyz']) t.equal((await ask(status, path)).status, 200)
     t.equal(await agentOf(served), 'up ready 100%\n')
 
-    t.comment('what strangers may read')
+    t.comment('what untrusted clients may read')
     const { json: shown, headers } = await ask(status, '/status')
     t.notMatch(JSON.stringify(shown), /holds \d|"pid"|127\.0\.0\.1|options/)
     t.equal(shown.kids.length, 2)
@@ -113,7 +119,7 @@ withServer(
     t.equal((await ask(status, '/options')).status, 403)
     t.equal((await ask(status, '/stop', { method: 'POST' })).status, 404)
 
-    t.comment('wrong requests')
+    t.comment('invalid requests')
     for (const [path, method, code, error] of [
       ['/nothing', 'GET', 404, /there is no \/nothing/],
       ['/../stop', 'POST', 404, /there is no \/\.\.\/stop/],
@@ -134,15 +140,15 @@ withServer(
       t.match([got, json.error], [code, error], path)
     }
     const origin = { method: 'POST', headers: { origin: 'http://evil.example' } } as const
-    t.equal((await ask(control, '/stop', origin)).status, 403, 'from a page in a browser')
+    t.equal((await ask(control, '/stop', origin)).status, 403, 'a cross-origin request is rejected')
     const body = 'x'.repeat(1_000_000)
     t.equal(
       (await ask(control, '/park', { method: 'POST', body }).catch(() => ({ status: 413 }))).status,
       413,
     )
 
-    t.comment('events, and a kill that somebody wants')
-    // The client's connection goes with its kid.
+    t.comment('events, and a requested kill')
+    // The client's connection dies with its kid.
     const killed = holder.number
     const recycled = 3 - killed
     const events = new Subscription(control)
@@ -151,21 +157,21 @@ withServer(
     t.equal((await ask(control, `/kids/${killed}/kill`, { method: 'POST' })).status, 200)
     t.match(await events.event('kill'), { kid: killed, reason: 'asked' })
     const { id } = await events.event('gone')
-    t.equal(events.type, 'text/event-stream', 'otherwise a browser does not read it')
+    t.equal(events.type, 'text/event-stream', 'browsers require this content type')
     t.match(await events.event('idle'), { kid: 3 })
     await only.event('gone')
     t.ok(only.heard.every(({ kid, kind }) => kid === killed && kind === 'gone'))
     await events.close()
     await only.close()
     const again = new Subscription(control, '/events', { headers: { 'last-event-id': String(id) } })
-    t.match(await again.event('idle'), { kid: 3 }, 'a client that comes back has missed nothing')
+    t.match(await again.event('idle'), { kid: 3 }, 'a client that reconnects misses nothing')
     t.ok(again.heard.every((event) => event.id > id))
     const stranger = new Subscription(status, '/events?after=0')
     t.notMatch(await stranger.event('spawn'), { pid: Number })
     await stranger.close()
     t.ok(await served.logged(/^steered: \/kids\/\d\/kill, by process \d+ of user \d+$/))
 
-    t.comment('steering')
+    t.comment('control routes')
     t.match((await ask(control, '/resize?by=+1', { method: 'POST' })).json, { maxKids: 3 })
     await served.until(() => served.server.status().kids.length === 3, 'a third kid')
     t.equal((await ask(control, `/kids/${recycled}/recycle`, { method: 'POST' })).status, 200)
@@ -190,29 +196,29 @@ withServer(
     t.comment('many clients, and bad ones')
     const asked = Array.from({ length: 100 }, () => ask(control, '/kids').catch(String))
     const unanswered = (await Promise.all(asked)).filter((each) => typeof each === 'string')
-    t.strictSame(unanswered, [], 'each of 100 that ask at once has its answer')
+    t.strictSame(unanswered, [], 'all of 100 concurrent requests get a response')
     const idle = Array.from({ length: 100 }, () => connect(control).on('error', () => {}))
-    t.equal((await ask(control, '/kids')).status, 200, 'among 100 clients that say nothing')
+    t.equal((await ask(control, '/kids')).status, 200, 'a request succeeds among 100 idle clients')
     const garbage = connect(control).on('error', () => {})
     garbage.end('\0\xff garbage\n'.repeat(1_000))
     await within(new Promise((resolve) => garbage.resume().once('close', resolve)), 'an end')
     t.equal((await ask(control, '/kids')).status, 200, 'after garbage')
     const { clients } = await askUntil(control, '/status', (json) => json.clients.dropped > 0)
-    t.ok(clients.dropped >= 84, 'those who said nothing made room')
+    t.ok(clients.dropped >= 84, 'idle clients were dropped to make room')
     for (const socket of idle) socket.destroy()
 
-    t.comment('a stop is answered before the end')
+    t.comment('/stop responds before the server exits')
     const { status: stopped, headers: last } = await ask(control, '/stop', { method: 'POST' })
     t.match([stopped, last.connection], [200, 'close'])
     await again.ended
     t.match(again.heard.at(-1), { kind: 'stop' })
     await served.server.closed
-    t.notOk(existsSync(control), 'its socket is gone')
+    t.notOk(existsSync(control), 'the control socket is removed')
   },
 )
 
 withServer(
-  'a kid that has more clients than it may name in one answer names the first 512',
+  'admin: a kid with too many clients for one response lists the first 512',
   (t) => ({ ...handler('holds'), kids: 1, slots: 600, control: socketPath(t) }),
   async (t, served) => {
     const clients = Array.from({ length: 513 }, () => served.client())
@@ -222,7 +228,7 @@ withServer(
   },
 )
 
-void test('Prometheus finds nothing wrong with the metrics', {
+void test('admin: promtool accepts /metrics', {
   skip: hasPromtool ? false : 'needs promtool',
 }, async (t) => {
   t.equal(faultsOf(metrics), '')

@@ -1,4 +1,4 @@
-/** The agent-check of HAProxy against a server that fills up, is parked and stops. */
+/** HAProxy's agent-check against a server that fills up and stops. */
 
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -12,7 +12,7 @@ import { startPeer, without } from '../../process/peers.js'
 import { withServerUnless } from '../../process/usual.js'
 import { adminAt } from './asking.js'
 
-/** Status and weight of the server `s`, as HAProxy has them now. */
+/** HAProxy's current status and weight for the server `s`. */
 async function seenBy(stats: string): Promise<string> {
   const socket = connect(stats)
   socket.end('show stat\n')
@@ -22,13 +22,13 @@ async function seenBy(stats: string): Promise<string> {
   return `${values[names.indexOf('status')]} ${values[names.indexOf('weight')]}`
 }
 
-/** The percentage that a server tells. */
+/** The weight, in percent, that the server reports. */
 async function shareOf(port: number): Promise<number> {
   return Number(/^up ready (\d+)%\n$/.exec(await text(connect(port, '127.0.0.1')))?.[1])
 }
 
 withServer(
-  'a kid that is blocked has no room, whatever slots it has',
+  'agent-check: a blocked kid counts as full, however many slots it has',
   {
     ...handler('blocks'),
     env: { BLOCKS: '60000' },
@@ -39,7 +39,7 @@ withServer(
     const port = await adminAt(served, 'agent')
     t.equal(await shareOf(port), 100)
     const client = served.client()
-    await until(async () => (await shareOf(port)) <= 90, 'a share of 90 % at most')
+    await until(async () => (await shareOf(port)) <= 90, 'a weight of at most 90 %')
     await signal(served.server.status().kids[0]?.pid as number, 'SIGKILL')
     await client.outcome
   },
@@ -47,7 +47,7 @@ withServer(
 
 withServerUnless(
   without('haproxy'),
-  'HAProxy takes load away from a server as it fills up, and drains one that stops',
+  'agent-check: HAProxy lowers the weight of a server that fills up, and drains one that stops',
   { ...handler('holds'), agent: '127.0.0.1:0', kids: 2, slots: 2 },
   async (t, served) => {
     const directory = shortDirectory(t)

@@ -1,25 +1,28 @@
-/** Asks the admin interface of a server, as `curl` does. */
+/** A test client for a server's admin interface. */
 
 import { type Answer, ask as askOnce, Connection, type Request } from '../../clients/http.js'
 import type { Where } from '../../clients/tcp.js'
 import { until } from '../../harness/processes.js'
 import type { Served } from '../../harness/served.js'
 
-/** A whole answer. */
+/** A complete response, with its parsed JSON. */
 export interface Answered extends Answer {
-  // biome-ignore lint/suspicious/noExplicitAny: a test says what it expects of the answer
+  // biome-ignore lint/suspicious/noExplicitAny: each test asserts the shape that it expects
   readonly json: any
 }
 
 export type Question = Omit<Request, 'path'>
 
-/** The port of one of the addresses for others, as the log says. */
+/** Reads the port of the `status` or `agent` address from the log. */
 export async function adminAt(served: Served, what: 'status' | 'agent'): Promise<number> {
   const { msg } = await served.logged(new RegExp(`^${what} at `))
   return Number(/:(\d+)$/.exec(msg)?.[1])
 }
 
-/** Asks, and waits for the whole answer. Rejects if the connection ends without one. */
+/**
+ * Sends a request and waits for the complete response. Rejects if the connection closes without
+ * one.
+ */
 export async function ask(where: Where, path: string, question: Question = {}): Promise<Answered> {
   const answer = await askOnce(where, { path, mostText: 2 ** 28, ...question })
   const { failed, headers, text } = answer
@@ -28,7 +31,7 @@ export async function ask(where: Where, path: string, question: Question = {}): 
   return { ...answer, json: isJson ? JSON.parse(text) : undefined }
 }
 
-/** Asks again and again until the answer is good. */
+/** Repeats a request until its JSON satisfies `isExpected`. */
 export async function askUntil(
   where: Where,
   path: string,
@@ -42,19 +45,19 @@ export async function askUntil(
   return json
 }
 
-/** An event as a subscriber gets it. */
+/** An event as a subscriber receives it. */
 export interface Heard {
   readonly id: number
   readonly kind: string
   readonly [name: string]: unknown
 }
 
-/** A subscription to events. */
+/** A subscription to the /events stream. */
 export class Subscription {
   readonly heard: Heard[] = []
-  /** Settles when the stream has ended. */
+  /** Resolves when the stream has ended. */
   readonly ended: Promise<void>
-  /** Its content type, once it has begun. */
+  /** The Content-Type, once the headers have arrived. */
   type: string | undefined
   readonly #connection: Connection
   #text = ''
@@ -71,7 +74,7 @@ export class Subscription {
     this.ended = answer.then(() => this.close())
   }
 
-  /** Settles when such an event has come; those that came before count. */
+  /** Resolves with the first event of this kind, which may already have arrived. */
   async event(kind: string): Promise<Heard> {
     const find = () => this.heard.find((event) => event.kind === kind)
     await until(() => find() !== undefined, `an event ${kind}`)

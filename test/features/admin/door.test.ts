@@ -1,4 +1,7 @@
-/** Only root and the user of the server may steer it, also if somebody has opened the control socket's file to others. */
+/**
+ * Only root and the server's user may administer it, even if the control socket's file is open to
+ * others.
+ */
 
 import { spawn } from 'node:child_process'
 import { chmodSync } from 'node:fs'
@@ -10,7 +13,7 @@ import { openListener } from '../../../src/system/sockets/new-listener.js'
 import { shortDirectory } from '../../harness/places.js'
 
 const nobody = 65_534
-/** Says what it hears at the path. */
+/** A script that prints what it receives from the socket. */
 const client = "require('node:net').connect(process.argv[1]).pipe(process.stdout)"
 
 for (const [server, user, enters] of [

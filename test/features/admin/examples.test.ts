@@ -1,4 +1,7 @@
-/** The examples for Prometheus, Grafana and HAProxy, and the page about steering: they name what there is. */
+/**
+ * The Prometheus, Grafana and HAProxy examples and docs/steering.md refer only to things that
+ * exist.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -11,10 +14,10 @@ import { ask } from './asking.js'
 const home = fileURLToPath(new URL('../../..', import.meta.url))
 const root = `${home}examples/`
 
-/** Labels that Prometheus adds itself, and the one of histograms. */
+/** The labels that Prometheus adds itself, and the histogram label. */
 const ofPrometheus = ['instance', 'job', 'le']
 
-/** The queries of the alerts and of the dashboard, each with its legend. */
+/** The queries of the alerts and the dashboard, each with its legend. */
 function queriesOf(): string[] {
   const read = (file: string) => readFileSync(`${root}prometheus/${file}`, 'utf8')
   const { panels } = JSON.parse(read('dashboard.json')) as {
@@ -25,7 +28,7 @@ function queriesOf(): string[] {
   return [...shown.map(({ expr, legendFormat }) => `${expr} ${legendFormat}`), ...alerts]
 }
 
-/** The labels that a query groups by, chooses by or shows. */
+/** The labels that a query groups by, filters by or displays. */
 function labelsOf(query: string): string[] {
   const lists = [...query.matchAll(/ by \(([^)]*)\)/g)].flatMap(([, list = '']) => list.split(', '))
   const others = [...query.matchAll(/(?:\{\{|\{|,)(\w+)(?:\}\}|=)/g)].map(([, name = '']) => name)
@@ -33,7 +36,7 @@ function labelsOf(query: string): string[] {
 }
 
 withServer(
-  'a server has every metric that an alert or the dashboard asks for',
+  'examples: a server exports every metric that the alerts and the dashboard use',
   (t) => ({ ...handler('holds'), kids: 1, control: `${socketPath(t)}.control` }),
   async (t, served) => {
     const { text } = await ask(served.server.options.control as string, '/metrics')
@@ -64,17 +67,19 @@ for (const [program, ...args] of [
   ['promtool', 'check', 'config', `${root}prometheus/prometheus.yml`],
   ['haproxy', '-c', '-f', `${root}haproxy/haproxy.cfg`],
 ] as const) {
-  void test(`${program} accepts its example`, { skip: without(program) }, async (t) => {
+  void test(`examples: ${program} accepts its configuration`, {
+    skip: without(program),
+  }, async (t) => {
     const { status, stdout, stderr } = spawnSync(program, args, { encoding: 'utf8' })
     t.equal(status, 0, `${stdout}${stderr}`)
   })
 }
 
-void test('the page about steering has every resource', async (t) => {
+void test('docs/steering.md lists every admin route', async (t) => {
   const page = readFileSync(`${home}docs/steering.md`, 'utf8')
   const rows = ['resources', 'steering'].flatMap((name) => {
     const text = readFileSync(`${home}src/features/admin/${name}.ts`, 'utf8')
-    // One of them is only for `preforkd ctl profile`, `heap` and `record`.
+    // Skip the inspector route, which is internal to `preforkd ctl profile`, `heap` and `record`.
     return [...text.matchAll(/^ +'(\/(?!kids\/N\/inspector)[^']*)':/gm)].map(
       ([, path = '']) => path,
     )

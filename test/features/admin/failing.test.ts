@@ -1,4 +1,4 @@
-/** When a server without kids counts as failing, and which ends of kids are crashes. */
+/** When a server without kids counts as failing, and which kid exits count as crashes. */
 
 import { performance } from 'node:perf_hooks'
 import { test } from 'tap'
@@ -19,7 +19,7 @@ function crash(scene: Scene, kid: number): void {
   scene.turn()
 }
 
-test('isFailing: from the first failed start until a kid is up', async (t) => {
+test('isFailing: is true from the first failed start until a kid is up', async (t) => {
   const scene = Scene.ready(oneKid)
   crash(scene, 1)
   t.notOk(fails(scene), 'the replacement of a crashed kid is starting')
@@ -29,7 +29,7 @@ test('isFailing: from the first failed start until a kid is up', async (t) => {
   t.notOk(fails(scene))
 })
 
-test('isFailing: a start that never ends fails, but not in the gap of a reload', async (t) => {
+test('isFailing: a start that never finishes counts, except during an in-place reload', async (t) => {
   const crashed = Scene.ready(oneKid)
   crash(crashed, 1)
   crashed.seconds(11)
@@ -43,17 +43,17 @@ test('isFailing: a start that never ends fails, but not in the gap of a reload',
   t.notOk(fails(reloaded))
 })
 
-test('isFailing: an empty on-demand pool fails only while a client waits in vain', async (t) => {
+test('isFailing: an empty on-demand pool fails only while a client is waiting', async (t) => {
   const scene = Scene.ready({ startKids: 0, leastKids: 0, minSpare: 0, maxKids: 1 })
   t.notOk(fails(scene))
   scene.rush()
   t.notOk(fails(scene, 1))
   scene.reaped(1)
   t.ok(fails(scene, 1))
-  t.notOk(fails(scene, 0), 'otherwise no client would ever make it try again')
+  t.notOk(fails(scene, 0), 'otherwise no client would ever trigger a retry')
 })
 
-test('Crashes: counts unwanted ends, and quotes only an error that explains one', async (t) => {
+test('CrashTracker: counts unrequested exits, and quotes only an error that explains one', async (t) => {
   const noted = (end: Partial<KidEnd>, mayExit = true, errorAgeMs = 0) => {
     const crashes = new Crashes()
     const lastError = {
@@ -67,7 +67,7 @@ test('Crashes: counts unwanted ends, and quotes only an error that explains one'
   }
   t.equal(noted({ code: 1 }), 'boom')
   t.equal(noted({ signal: 'SIGABRT' }), 'boom')
-  t.equal(noted({ code: 0 }, false), 'boom', 'it exited before it was up')
+  t.equal(noted({ code: 0 }, false), 'boom', 'exit code 0 before the kid was up is a crash')
   t.equal(noted({ code: 1 }, true, 60_000), '')
   t.equal(noted({ signal: 'SIGKILL' }), '')
   t.equal(noted({ signal: 'SIGKILL', asked: true }), undefined)

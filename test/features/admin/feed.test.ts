@@ -1,4 +1,4 @@
-/** Which events the admin interface keeps for those who come later. */
+/** Which events the admin interface retains for clients that connect later. */
 
 import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
@@ -7,10 +7,10 @@ import { Feed } from '../../../src/features/admin/report/feed.js'
 import type { Asked } from '../../../src/features/admin/resource.js'
 import type { Preforker } from '../../../src/parent/server/preforker.js'
 
-t.test('starts and ends of kids do not push out what went wrong', async (t) => {
+t.test('EventFeed: routine kid starts and exits do not evict failures', async (t) => {
   const server = new EventEmitter()
   const feed = new Feed(server as unknown as Preforker, { refused: 0, dropped: 0 })
-  /** What a client hears that comes now and asks for everything. */
+  /** The events that a new subscriber receives with ?after=0. */
   const kept = () => {
     const heard: { kind: string; kid?: number }[] = []
     const response = Object.assign(new EventEmitter(), {
@@ -45,10 +45,10 @@ t.test('starts and ends of kids do not push out what went wrong', async (t) => {
   const newest = kept().slice(-255)
   t.ok(
     newest.every(({ kid = 0 }) => kid > 1_000 - 255 / 3 - 1),
-    'the newest are all there',
+    'the newest events are all retained',
   )
 
   for (let kid = 1; kid <= 600; kid++) server.emit('kill', { kid, reason: 'asked', detail: '' })
   t.equal(kept().length, 512)
-  t.equal(kept()[0]?.kid, 89, 'if all are of one kind, the oldest go')
+  t.equal(kept()[0]?.kid, 89, 'if all events are of one kind, the oldest are evicted')
 })

@@ -1,4 +1,7 @@
-/** What explains the trouble of a server: found from figures alone, and said in one sentence that strangers may read without paths. */
+/**
+ * Diagnosing a server's trouble from its figures, as one sentence that has no paths for untrusted
+ * clients.
+ */
 
 import t from 'tap'
 import { type Facts, findingsOf } from '../../../src/features/admin/report/findings.js'
@@ -37,25 +40,28 @@ const titles = (facts: Partial<Facts>) =>
     title,
   ])
 
-t.test('a machine that others use is named, and so is a server that uses all', async (t) => {
-  t.strictSame(titles({}), [])
-  t.strictSame(titles({ machine: { ...machine, missed: 0.1 } }), [])
-  t.strictSame(titles({ machine: { ...machine, missed: 0.9 } }), [
-    ['bad', 'The machine is too busy'],
-  ])
-  const own = { ...machine, missed: 4, used: 3.9 }
-  t.strictSame(titles({ machine: own }), [['warn', '']])
-  t.match(findingsOf({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
-})
+t.test(
+  'diagnose: distinguishes a busy machine from a server that uses all CPUs itself',
+  async (t) => {
+    t.strictSame(titles({}), [])
+    t.strictSame(titles({ machine: { ...machine, missed: 0.1 } }), [])
+    t.strictSame(titles({ machine: { ...machine, missed: 0.9 } }), [
+      ['bad', 'The machine is too busy'],
+    ])
+    const own = { ...machine, missed: 4, used: 3.9 }
+    t.strictSame(titles({ machine: own }), [['warn', '']])
+    t.match(findingsOf({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
+  },
+)
 
-t.test('memory that runs out is named', async (t) => {
+t.test('diagnose: reports memory that is running out', async (t) => {
   const memoryOf = (used: number) => ({ ...machine, memory: { limit: 2e9, used } })
   t.strictSame(titles({ machine: memoryOf(1.8e9) }), [])
   t.strictSame(titles({ machine: memoryOf(1.95e9) }), [['bad', 'Low on memory']])
   t.strictSame(titles({ machine: memoryOf(3e9) }), [['bad', 'Low on memory']])
 })
 
-t.test('the path that fails most now is named', async (t) => {
+t.test('diagnose: names the path that currently fails most', async (t) => {
   t.strictSame(titles({ requests: requests(0.009) }), [])
   t.strictSame(titles({ requests: requests(0.02, [record('GET /a', 1)]) }), [['warn', '']])
   const failed = [record('GET /once', 1), record('GET /old', 99, now - 20_000), record('GET /a', 5)]
@@ -63,5 +69,9 @@ t.test('the path that fails most now is named', async (t) => {
   t.equal(finding?.title, 'Requests are failing: GET /a')
   t.match(finding?.text, /^14 % of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
   const [hidden] = findingsOf({ now, machine, requests: requests(0.14) })
-  t.match(hidden, { title: 'Requests are failing', text: /preforkd ctl requests/ }, 'to strangers')
+  t.match(
+    hidden,
+    { title: 'Requests are failing', text: /preforkd ctl requests/ },
+    'untrusted clients get no path',
+  )
 })

@@ -1,4 +1,7 @@
-/** The metrics of a handler on the server's page: those of all kids, whether they live, are held up, or have gone. */
+/**
+ * A handler's metrics on /metrics, aggregated over all kids, whether they are alive, blocked or
+ * gone.
+ */
 
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -12,7 +15,7 @@ let page = ''
 const handler = fileURLToPath(new URL('../../../examples/metrics/handler.js', import.meta.url))
 
 withServer(
-  'the metrics of all kids are added up, and never fall',
+  'kid metrics: are summed over all kids and never decrease',
   (t) => ({
     ...{ handler, protocol: 'http', messages: 'on', kids: 2, control: socketPath(t) },
     logs: [/^kid \d ended by SIGKILL/],
@@ -20,7 +23,7 @@ withServer(
   async (t, served) => {
     const { server } = served
     let last = 0
-    /** Settles once the page shows so many requests, and so many kids that were late. */
+    /** Waits until /metrics shows these numbers of requests and late kids. */
     const shows = (requests: number, late: number) => {
       const isSo = async () => {
         page = (await ask(server.options.control as string, '/metrics')).text
@@ -36,13 +39,13 @@ withServer(
     await shows(3, 0)
     t.match(page, /^preforkd_messages_total{way="from kids"} [1-9]/m)
 
-    t.comment('a kid that does not answer counts with its last numbers')
+    t.comment('a kid that does not respond counts with its last values')
     for (const pid of served.living) await signal(pid, 'SIGSTOP')
     await shows(3, 2)
     for (const pid of served.living) process.kill(pid, 'SIGCONT')
     await shows(3, 0)
 
-    t.comment('so do those that have gone')
+    t.comment('kids that have exited still count')
     await bodyOf(served)
     await server.reload()
     await served.event('gone', () => true, 2)
@@ -55,18 +58,18 @@ withServer(
 )
 
 withServer(
-  'a program that listens shares its metrics too',
+  'kid metrics: a program that listens by itself can share them too',
   (t) => ({
     ...{ app: fixture('listening/counts.js'), kids: 3, pick: 'fair' },
     control: socketPath(t),
-    // On a busy machine, a kid may still be telling them when it ends.
+    // On a busy machine, a kid may still be reporting when it exits.
     mayLog: [/^the parent does not know the metrics/],
   }),
   async (t, served) => {
     const { server } = served
     for (let i = 0; i < 6; i++) await bodyOf(served)
     let text = ''
-    // Kids that are held up are late.
+    // Retry, because a kid on a busy machine may report late.
     await until(async () => {
       text = (await ask(server.options.control as string, '/metrics')).text
       return /^preforkd_metrics_late_kids 0$/m.test(text)
@@ -77,12 +80,12 @@ withServer(
     await server.reload()
     await Promise.all(gone)
     text = (await ask(server.options.control as string, '/metrics')).text
-    t.match(text, /^shop_orders(\{\})? 7$/m, 'a kid tells them once more at its end')
+    t.match(text, /^shop_orders(\{\})? 7$/m, 'a kid reports once more when it exits')
   },
 )
 
 void t.test(
-  'Prometheus finds nothing wrong with them',
+  'kid metrics: promtool accepts them',
   {
     skip: hasPromtool ? false : 'needs promtool',
   },

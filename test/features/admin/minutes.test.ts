@@ -1,4 +1,4 @@
-/** A day of samples: one a minute, with what was worst in it, and never more than a day. */
+/** The per-minute samples: each keeps its minute's peaks, and at most a day is retained. */
 
 import t from 'tap'
 import { type Sample, Samples } from '../../../src/features/admin/report/samples.js'
@@ -14,7 +14,7 @@ function sampleAt(second: number): Sample {
   }
 }
 
-t.test('a minute is one sample', async (t) => {
+t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
   const samples = new Samples()
   const figures = { total: 1, perSecond: 1, p50: 1, p99: 1, errors5xx: 0, shareOf5xx: 0 }
   const asked: number[] = []
@@ -31,7 +31,7 @@ t.test('a minute is one sample', async (t) => {
   t.strictSame(samples.since(60_000, 'minute'), [])
 })
 
-t.test('a day is kept', async (t) => {
+t.test('Samples: at most one day of minutes is retained', async (t) => {
   const samples = new Samples()
   for (let second = 1; second <= 60 * 1_500; second++) {
     samples.add(sampleAt(second), () => undefined)

@@ -1,4 +1,4 @@
-/** The page of a server in a real browser: what happens to the server appears there, without a reload of the page. */
+/** The status page in a real browser: changes in the server appear without a page reload. */
 
 import { execFileSync } from 'node:child_process'
 import { type Test, test } from 'tap'
@@ -8,7 +8,7 @@ import { without } from '../../process/peers.js'
 import { ask } from './asking.js'
 import { servePage } from './made/server.js'
 
-/** Longer than any of this takes, even on a machine that is held up. */
+/** Longer than any step takes, even on a busy machine. */
 const patience = 60_000
 
 interface Located {
@@ -19,7 +19,7 @@ interface Located {
   getAttribute(name: string): Promise<string | null>
 }
 
-/** What is used here of a page of playwright. */
+/** The subset of Playwright's Page that is used here. */
 interface Shown {
   setDefaultTimeout(milliseconds: number): void
   goto(url: string): Promise<unknown>
@@ -28,12 +28,12 @@ interface Shown {
   readonly keyboard: { press(key: string): Promise<void> }
 }
 
-// By a variable, so that a tree without this large package can be checked for types too.
+// Imported through a variable, so that type checking works without this large package.
 const library = 'playwright-core' as string
 const playwright = await import(library).catch(() => undefined)
 const skip = without('chromium') || (playwright === undefined && 'needs playwright-core')
 
-const title = 'a browser shows what happens to a server, as it happens'
+const title = 'status page: a browser shows changes in the server as they happen'
 const markup = '<img src=x onerror=alert(1)>'
 
 const options: ServerOptions = {
@@ -43,12 +43,12 @@ const options: ServerOptions = {
   mayLog: [/^kid \d ended/],
 }
 
-/** Opens the page in a browser, and closes it at the end. */
+/** Opens the page in a browser, and closes the browser afterwards. */
 async function withPage(t: Test, url: string, use: (page: Shown) => Promise<void>): Promise<void> {
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' })
   const browser = await playwright.chromium.launch({
     executablePath: executablePath.trim(),
-    // Chromium's own sandbox does not run as root.
+    // Chromium's sandbox does not work as root.
     args: process.geteuid?.() === 0 ? ['--no-sandbox'] : [],
     timeout: patience,
   })
@@ -59,14 +59,14 @@ async function withPage(t: Test, url: string, use: (page: Shown) => Promise<void
     page.on('pageerror', (error) => complaints.push(String(error)))
     await page.goto(url)
     await use(page)
-    t.equal(await page.locator('img').count(), 0, 'what kids and clients say is text')
+    t.equal(await page.locator('img').count(), 0, 'markup from kids and clients is escaped')
     t.strictSame(complaints, [])
   } finally {
     await browser.close()
   }
 }
 
-/** Waits until the element with this id has the text. */
+/** Returns a function that waits until the element with `id` contains `text`. */
 function reader(t: Test, page: Shown) {
   return async (id: string, text: string) => {
     await page.locator(`#${id}`, { hasText: text }).waitFor()
@@ -103,7 +103,7 @@ else {
       await has('events', 'Overload ended')
       await has('phase', 'Serving')
 
-      t.comment('a kid dies, and another comes')
+      t.comment('a kid dies and is replaced')
       await late.answered
       const holder = served.server.status().kids.find(({ held }) => held === 1)
       await signal(holder?.pid as number, 'SIGKILL')
@@ -117,14 +117,14 @@ else {
       await served.server.reload()
       await has('events', 'Generation 2 is serving')
       await has('about', 'generation 2')
-      t.equal(loads, 0, 'it was not loaded again')
+      t.equal(loads, 0, 'the page was not reloaded')
     })
     const { port, hostname: host } = new URL(url)
     const { headers } = await ask({ kind: 'tcp', name: '', host, port: Number(port) }, '/')
     t.match(headers['content-security-policy'], /^default-src 'none'; script-src 'sha256-/)
   })
 
-  test('with 400 kids in trouble the page says what is wrong, and is read by keys', async (t) => {
+  test('status page: with 400 kids in trouble it names the problems, and works by keyboard', async (t) => {
     const served = await servePage({ scene: 'trouble', kids: 400, requests: true })
     t.teardown(() => served.close())
     await withPage(t, served.url, async (page) => {
@@ -137,11 +137,11 @@ else {
       await has('first', 'Response time, p992.3s')
       await has('states', '21 blocked')
       t.equal(await page.locator('#kids > *').count(), 400)
-      // Starts and ends of kids are 120 events here.
+      // This scene has 120 routine kid events, which must not hide these.
       await has('events', '3 kids were killed: hangs')
       await has('events', 'The server is ready')
 
-      t.comment('keys choose a kid, and a moment of the charts')
+      t.comment('keys select a kid, and a point in the charts')
       await page.locator('#kids').focus()
       await page.keyboard.press('End')
       await has('kid', 'Kid 440: ')
@@ -153,17 +153,21 @@ else {
       await page.keyboard.press('Escape')
       t.match(await charts.getAttribute('aria-valuetext'), /^now: /)
 
-      t.comment('a day')
+      t.comment('the 24-hour view')
       await page.locator('#day').click()
       await has('times', '24 h ago')
       await has('charts', 'Errors (5xx), in %')
 
-      t.comment('another server answers there: one that counts no requests')
+      t.comment('another server, which counts no requests, takes over the address')
       served.show({ scene: 'empty', kids: 4 })
       await has('phase', 'Serving')
       await has('first', 'Connections0per second')
       await has('first', 'Lost in 10 min0none since startup')
-      t.notMatch(await charts.getAttribute('aria-valuetext'), '-', 'it has counted from nothing')
+      t.notMatch(
+        await charts.getAttribute('aria-valuetext'),
+        '-',
+        'the counters restart without negative values',
+      )
       t.equal(await page.locator('#kids > *').count(), 4)
 
       await served.close()

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { findProject, isOtherProject, type Project } from '../../../src/features/admin/project.js'
 
-/** `PATH`, then optionally `->REAL_PATH`, `name=PACKAGE` and `config`. */
+/** Parses `PATH`, optionally followed by `->REAL_PATH`, `name=PACKAGE` and `config`. */
 function project(text: string): Project {
   const [path = '', ...words] = text.split(' ')
   const after = (prefix: string) =>
@@ -67,10 +67,10 @@ test('isOtherProject: releases of one app are one project, and other apps are no
       t.equal(isOtherProject(project(own), [project(server)]), expected, `${own} | ${server}`)
     }
   }
-  t.notOk(isOtherProject(project('/srv/blog'), []), 'a server that is too old to tell')
+  t.notOk(isOtherProject(project('/srv/blog'), []), 'an older server that reports no projects')
 })
 
-test('findProject: takes the nearest package.json or configuration file', async (t) => {
+test('findProject: finds the nearest package.json or configuration file', async (t) => {
   const root = t.testdir({
     'package.json': '\ufeff{ "name": "shop" }\r\n',
     src: { lib: {} },

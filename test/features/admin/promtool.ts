@@ -1,11 +1,11 @@
-/** Asks Prometheus' own tool whether a page of metrics is good. */
+/** Validates a metrics page with Prometheus's promtool. */
 
 import { spawnSync } from 'node:child_process'
 
-/** Whether this machine has the tool. */
+/** Whether promtool is installed. */
 export const hasPromtool = spawnSync('promtool', ['--version']).error === undefined
 
-/** What it finds wrong; empty if nothing is. */
+/** Returns promtool's complaints; empty if there are none. */
 export function faultsOf(page: string): string {
   const { stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], {
     input: page,

@@ -1,4 +1,7 @@
-/** What a blocking connection makes of what a client sends, byte by byte. The client is a descriptor of this process. */
+/**
+ * How a BlockingConnection reads and writes, byte by byte. The client is a raw descriptor in this
+ * process.
+ */
 
 import t, { type Test } from 'tap'
 import { BlockingConnection } from '../../../src/features/blocking/connection.js'
@@ -13,7 +16,7 @@ import {
 import { closeListener } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/new-listener.js'
 
-/** A connection, and the client's descriptor. */
+/** Creates a connection and returns it with the client's descriptor. */
 async function meet(t: Test): Promise<{ connection: BlockingConnection; client: number }> {
   const listener = await openListener({ kind: 'tcp', name: 'here', host: '127.0.0.1', port: 0 }, 1)
   if (listener.address.kind !== 'tcp') throw new Error('no port')
@@ -45,7 +48,7 @@ const lines: { sent: string; ends?: boolean; most?: number; found: (string | und
 ]
 
 for (const { sent, ends = false, most, found } of lines) {
-  t.test(`lines of ${JSON.stringify(sent)}, at most ${most}`, async (t) => {
+  t.test(`BlockingConnection.readLine: ${JSON.stringify(sent)} with limit ${most}`, async (t) => {
     const { connection, client } = await meet(t)
     send(client, sent)
     if (ends) shutdownWrite(client)
@@ -60,7 +63,7 @@ for (const { sent, ends = false, most, found } of lines) {
   })
 }
 
-t.test('what one call leaves is there for the next', async (t) => {
+t.test('BlockingConnection: bytes left over by one read are available to the next', async (t) => {
   const { connection, client } = await meet(t)
   send(client, 'line\nexactly and the rest')
   t.equal(connection.readLine(), 'line')
@@ -69,16 +72,16 @@ t.test('what one call leaves is there for the next', async (t) => {
   t.equal(connection.read().toString(), ' the rest')
   t.throws(() => connection.read(), { name: 'ConnectionTimeout', code: 'TIMEOUT' })
   shutdownWrite(client)
-  t.equal(connection.read().length, 0, 'the end is an empty piece')
+  t.equal(connection.read().length, 0, 'EOF is an empty buffer')
   t.throws(() => connection.readExactly(1), { name: 'ConnectionError', code: 'ENDED' })
 })
 
-t.test('writes that the client does not take end in time', async (t) => {
+t.test('BlockingConnection: a write times out if the client does not read', async (t) => {
   const { connection } = await meet(t)
   t.throws(() => connection.write(Buffer.alloc(50_000_000)), { code: 'TIMEOUT' })
 })
 
-t.test('our end, and what comes after it', async (t) => {
+t.test('BlockingConnection: after end() it can still read, but not write', async (t) => {
   const { connection, client } = await meet(t)
   connection.write('answer')
   connection.end()
@@ -89,17 +92,20 @@ t.test('our end, and what comes after it', async (t) => {
   const buffer = Buffer.alloc(100)
   t.equal(buffer.toString('latin1', 0, read(client, buffer)), 'answer')
   t.equal(read(client, buffer), 0)
-  t.notOk(connection.complete(), 'nothing is left to be read')
+  t.notOk(connection.complete(), 'no unread bytes are left')
   t.throws(() => connection.read(), /this connection is closed/)
   t.throws(() => connection.remoteAddress, /this connection is closed/)
 })
 
-t.test('unread bytes are noticed, whether the handler or the kernel has them', async (t) => {
-  const first = await meet(t)
-  send(first.client, 'ab')
-  first.connection.read(1)
-  t.ok(first.connection.complete())
-  const second = await meet(t)
-  send(second.client, 'ab')
-  t.ok(second.connection.complete())
-})
+t.test(
+  'BlockingConnection: complete() detects unread bytes in its buffer and in the kernel',
+  async (t) => {
+    const first = await meet(t)
+    send(first.client, 'ab')
+    first.connection.read(1)
+    t.ok(first.connection.complete())
+    const second = await meet(t)
+    send(second.client, 'ab')
+    t.ok(second.connection.complete())
+  },
+)

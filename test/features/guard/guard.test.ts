@@ -1,4 +1,7 @@
-/** What the parent finds and undoes of what other processes do to its listeners; without any kid. */
+/**
+ * What the listener guard detects and repairs when other processes change a listener. No kids are
+ * involved.
+ */
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -25,7 +28,10 @@ const open = () => true
 const closed = () => false
 const skip = process.platform !== 'linux' && 'only Linux tells, and lets others do it'
 
-/** What a connection has to read whose client has said nothing yet; the errno's name. */
+/**
+ * Reads from a new connection whose client has sent nothing. Returns the errno name or the byte
+ * count.
+ */
 async function readsFirst(t: Test, listener: Listener): Promise<string> {
   await queued(t, listener)
   const fd = accept(listener.fd)
@@ -38,23 +44,27 @@ interface Change {
   readonly title: string
   readonly by: (listener: Listener, t: Test) => unknown
   readonly done: readonly string[]
-  /** Why it cannot be undone. */
+  /** The errno with which the repair fails. */
   readonly code?: string
 }
 
 const changes: readonly Change[] = [
-  { title: 'made to block', by: ({ fd }) => setNonBlocking(fd, false), done: ['blocking'] },
-  { title: 'without a backlog', by: ({ fd }) => binding.listen(fd, 0), done: ['backlog'] },
-  { title: 'lingering', by: ({ fd }) => binding.setLinger(fd, 3_600), done: ['SO_LINGER'] },
-  { title: 'never lingering', by: ({ fd }) => binding.setLinger(fd, 0), done: ['SO_LINGER'] },
+  { title: 'made blocking', by: ({ fd }) => setNonBlocking(fd, false), done: ['blocking'] },
+  { title: 'with its backlog set to 0', by: ({ fd }) => binding.listen(fd, 0), done: ['backlog'] },
   {
-    title: 'waiting for clients to speak first',
+    title: 'with a long SO_LINGER',
+    by: ({ fd }) => binding.setLinger(fd, 3_600),
+    done: ['SO_LINGER'],
+  },
+  { title: 'with SO_LINGER 0', by: ({ fd }) => binding.setLinger(fd, 0), done: ['SO_LINGER'] },
+  {
+    title: 'with TCP_DEFER_ACCEPT set',
     by: ({ fd }) => binding.setOption(fd, 'TCP_DEFER_ACCEPT', 1),
     done: ['TCP_DEFER_ACCEPT'],
   },
   { title: 'shut down', by: ({ fd }) => binding.shutdownRead(fd), done: ['shut'] },
   {
-    title: 'shut down twice, and changed otherwise',
+    title: 'shut down twice and made blocking',
     by({ fd }) {
       setNonBlocking(fd, false)
       for (let kid = 0; kid < 2; kid++) binding.shutdownRead(fd)
@@ -83,7 +93,7 @@ const changes: readonly Change[] = [
     code: 'EINVAL',
   },
   {
-    title: 'shut down, and somebody else has its port',
+    title: 'shut down, whose port another socket has taken',
     async by(listener, t) {
       binding.shutdownRead(listener.fd)
       await listening(t, { ...anyPort, port: portOf(listener) })
@@ -94,23 +104,23 @@ const changes: readonly Change[] = [
 ]
 
 for (const { title, by, done, code } of changes) {
-  t.test(`a listener ${title}`, { skip }, async (t) => {
+  t.test(`ListenerGuard: detects a listener ${title}`, { skip }, async (t) => {
     const listener = await listening(t)
     const wanted = lookAt(listener)
     const guard = new Guard([listener], { commanded: true, backlog: 8 })
     t.strictSame(guard.look(open), [])
     await by(listener, t)
-    t.strictSame(guard.look(closed), [], 'one that the server has closed is not looked at')
+    t.strictSame(guard.look(closed), [], 'a listener that the server has closed is skipped')
     t.strictSame(guard.look(open), [{ listener: 0, done, code }])
-    t.strictSame(guard.look(open), [], 'it is told once')
+    t.strictSame(guard.look(open), [], 'the change is reported only once')
     if (code !== undefined) return
     t.strictSame(lookAt(listener), wanted)
-    t.equal(await readsFirst(t, listener), 'EAGAIN', 'a connection waits for its client')
+    t.equal(await readsFirst(t, listener), 'EAGAIN', 'a new connection does not read EOF')
   })
 }
 
 t.test(
-  'a port that was asked for, and options that were handed in, come back',
+  'ListenerGuard: restores an explicit port and inherited socket options',
   { skip },
   async (t) => {
     const first = await openListener({ ...anyPort, host: '::1' }, 8)
@@ -119,7 +129,7 @@ t.test(
     binding.setLinger(listener.fd, 5)
     binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 10)
     const wanted = lookAt(listener)
-    // The kernel makes more of it, because it counts retries.
+    // The kernel rounds the value up, because it stores a number of retries.
     t.match(wanted, { SO_LINGER: 5, TCP_DEFER_ACCEPT: 15 })
     const guard = new Guard([listener], { commanded: true, backlog: 8 })
     binding.setLinger(listener.fd, -1)
@@ -130,23 +140,27 @@ t.test(
   },
 )
 
-t.test('a Unix listener cannot listen again, and has its backlog unseen', { skip }, async (t) => {
-  const listener = await listening(t, anyPath(t))
-  const guard = new Guard([listener], { commanded: true, backlog: 8 })
-  binding.listen(listener.fd, 0)
-  t.strictSame(guard.look(open), [])
-  // A queue of 0 takes one, and refuses the next with EAGAIN.
-  const path = listener.address.kind === 'unix' ? listener.address.path : ''
-  const sockets = [1, 2, 3].map(() => connect(path).on('error', () => {}))
-  await Promise.all(sockets.map((socket) => once(socket, 'connect')))
-  for (const socket of sockets) socket.destroy()
-  binding.shutdownRead(listener.fd)
-  t.ok(waiting(listener) < 0, 'it is not one at which somebody always waits')
-  t.strictSame(guard.look(open), [{ listener: 0, done: ['shut'], code: 'EINVAL' }])
-})
+t.test(
+  "ListenerGuard: resets a Unix listener's unreadable backlog, but cannot undo its shutdown",
+  { skip },
+  async (t) => {
+    const listener = await listening(t, anyPath(t))
+    const guard = new Guard([listener], { commanded: true, backlog: 8 })
+    binding.listen(listener.fd, 0)
+    t.strictSame(guard.look(open), [])
+    // A backlog of 0 would take one connection and refuse the next with EAGAIN.
+    const path = listener.address.kind === 'unix' ? listener.address.path : ''
+    const sockets = [1, 2, 3].map(() => connect(path).on('error', () => {}))
+    await Promise.all(sockets.map((socket) => once(socket, 'connect')))
+    for (const socket of sockets) socket.destroy()
+    binding.shutdownRead(listener.fd)
+    t.ok(waiting(listener) < 0, 'a shut-down listener does not look permanently busy')
+    t.strictSame(guard.look(open), [{ listener: 0, done: ['shut'], code: 'EINVAL' }])
+  },
+)
 
 t.test(
-  'of a server that accepts by itself only that it listens is guarded',
+  'ListenerGuard: for a server that accepts by itself, only a shutdown is repaired',
   { skip },
   async (t) => {
     const listener = await listening(t)
@@ -161,7 +175,7 @@ t.test(
 )
 
 t.test(
-  'of a descriptor that is none, everything is wrong and nothing throws',
+  'repairListener: an invalid descriptor gives EBADF and never throws',
   { skip },
   async (t) => {
     const lost = { ...(await listening(t)), fd: 987_654 }
@@ -172,23 +186,20 @@ t.test(
   },
 )
 
-t.test(
-  'shedding never waits: neither for a client to come nor for one that takes nothing',
-  async (t) => {
-    const listener = await listening(t)
-    setNonBlocking(listener.fd, false)
-    // Broken, this holds the whole process.
-    t.strictSame(shed(listener, 1, undefined), { count: 0 })
-    t.equal(isNonBlocking(listener.fd), true)
-    // As a kid may do it. The connections inherit it.
-    binding.setLinger(listener.fd, 3_600)
-    const client = binding.socket(4)
-    binding.connectTcp(client, '127.0.0.1', portOf(listener))
-    await until(() => waiting(listener) > 0, 'it to wait')
-    // More than the client's kernel takes while nobody reads. Broken, this waits for an hour.
-    const reply = { overloadReply: 'x'.repeat(1 << 20), lingering: new LingeringClose() }
-    t.strictSame(shed(listener, 1, reply), { count: 1 })
-    reply.lingering.closeAll()
-    close(client)
-  },
-)
+t.test('shed: never blocks, neither in accept nor on a client that does not read', async (t) => {
+  const listener = await listening(t)
+  setNonBlocking(listener.fd, false)
+  // If this is broken, it blocks the whole process.
+  t.strictSame(shed(listener, 1, undefined), { count: 0 })
+  t.equal(isNonBlocking(listener.fd), true)
+  // A kid could set this, and accepted connections inherit it.
+  binding.setLinger(listener.fd, 3_600)
+  const client = binding.socket(4)
+  binding.connectTcp(client, '127.0.0.1', portOf(listener))
+  await until(() => waiting(listener) > 0, 'the client to be in the backlog')
+  // More than the client's receive buffer holds. If this is broken, it blocks for an hour.
+  const reply = { overloadReply: 'x'.repeat(1 << 20), lingering: new LingeringClose() }
+  t.strictSame(shed(listener, 1, reply), { count: 1 })
+  reply.lingering.closeAll()
+  close(client)
+})

@@ -1,4 +1,7 @@
-/** Sockets handed in: which descriptors become listeners, which are refused and how, and what closing leaves alone. */
+/**
+ * Socket activation: which descriptors become listeners, which are rejected and how, and what
+ * closing leaves untouched.
+ */
 
 import { spawn } from 'node:child_process'
 import { existsSync, openSync, unlinkSync } from 'node:fs'
@@ -30,12 +33,12 @@ import { portOf, queued } from '../../system/sockets.js'
 
 const nothingIsLeft = sameDescriptors()
 
-/** As if systemd had handed them in. */
+/** Describes the sockets as if systemd had passed them. */
 function handed(...sockets: (readonly [fd: number, name?: string])[]): HandedSocket[] {
   return sockets.map(([fd, name = '']) => ({ fd, name, source: 'LISTEN_FDS' }))
 }
 
-/** A TCP listener that somebody else has opened, in blocking mode. */
+/** Opens a blocking TCP listener, as another program would. */
 function tcp(host = '127.0.0.1'): number {
   const fd = binding.socket(host.includes(':') ? 6 : 4)
   binding.bindTcp(fd, host, 0)
@@ -57,7 +60,7 @@ function only(listeners: readonly Listener[]): Listener {
   return first
 }
 
-/** Opens listeners as a server does, with these sockets handed in. */
+/** Opens listeners like a server that has inherited `sockets`. */
 async function openWithHanded(
   listen: readonly ListenAddress[],
   sockets?: readonly HandedSocket[],
@@ -71,7 +74,7 @@ function adopt(address: string, sockets: readonly HandedSocket[] = []): Promise<
   return openWithHanded([parseListenAddress(address)], sockets)
 }
 
-/** The sentence of the refusal; the descriptors are as before it. */
+/** Returns the ListenError's message, after asserting that no descriptor changed. */
 async function refusal(
   t: Test,
   address: string,
@@ -89,7 +92,7 @@ async function refusal(
 }
 
 t.test(
-  'a descriptor is served from where it listens, non-blocking and close-on-exec',
+  'socket activation: an inherited listener becomes non-blocking and close-on-exec',
   async (t) => {
     const fd = tcp()
     t.notOk(flagsOf(fd).nonBlocking)
@@ -109,7 +112,7 @@ t.test(
   },
 )
 
-t.test('family and address come from the socket', async (t) => {
+t.test('socket activation: the family and address come from the socket', async (t) => {
   const six = only(await adopt(`fd:${tcp('::1')}`))
   t.equal(formatListenAddress(six.address), `[::1]:${portOf(six)}`)
   closeListener(six)
@@ -120,12 +123,12 @@ t.test('family and address come from the socket', async (t) => {
 })
 
 t.test(
-  'a name given counts more than that of whoever handed it in, and that more than none',
+  'socket activation: an explicit name overrides the inherited name, which overrides the address',
   async (t) => {
     const [a, b, c] = [tcp(), tcp(), tcp()]
     const sockets = handed([a, 'web'], [b], [c, 'web'])
     const fds = async (text: string) => (await adopt(text, sockets)).map(({ fd }) => fd)
-    t.same(await fds('systemd:web'), [a, c], 'all of a name, in their order')
+    t.same(await fds('systemd:web'), [a, c], 'all sockets with that name, in order')
     t.same(await fds('systemd'), [a, b, c])
     const names = async (text: string) => (await adopt(text, sockets)).map(({ name }) => name)
     t.same(await names('systemd:web'), ['web', 'web'])
@@ -140,25 +143,28 @@ t.test(
   },
 )
 
-t.test('where none was handed in, or none of that name, the sentence says so', async (t) => {
-  t.equal(
-    await refusal(t, 'systemd'),
-    'cannot listen on systemd: no socket was passed in; have systemd start preforkd directly (not through npm or a shell), or specify an address',
-  )
-  t.match(
-    await refusal(t, 'systemd:web'),
-    /^cannot listen on systemd:web: no socket was passed in; /,
-  )
-  t.equal(
-    await refusal(t, 'systemd:web', handed([3, 'api'], [4])),
-    'cannot listen on systemd:web: no socket with that name was passed in, only "api", descriptor 4 without a name; correct the name or the socket unit',
-  )
-  const many = Array.from({ length: 9 }, (_, i) => [i + 3, `n${i}`] as const)
-  t.match(await refusal(t, 'systemd:web', handed(...many)), /only "n0", .*"n7", \.\.\.; /)
-})
+t.test(
+  'socket activation: the error explains that no socket, or none with that name, was passed',
+  async (t) => {
+    t.equal(
+      await refusal(t, 'systemd'),
+      'cannot listen on systemd: no socket was passed in; have systemd start preforkd directly (not through npm or a shell), or specify an address',
+    )
+    t.match(
+      await refusal(t, 'systemd:web'),
+      /^cannot listen on systemd:web: no socket was passed in; /,
+    )
+    t.equal(
+      await refusal(t, 'systemd:web', handed([3, 'api'], [4])),
+      'cannot listen on systemd:web: no socket with that name was passed in, only "api", descriptor 4 without a name; correct the name or the socket unit',
+    )
+    const many = Array.from({ length: 9 }, (_, i) => [i + 3, `n${i}`] as const)
+    t.match(await refusal(t, 'systemd:web', handed(...many)), /only "n0", .*"n7", \.\.\.; /)
+  },
+)
 
 t.test(
-  'a descriptor that is not a listener is refused with its number, source and remedy, and left open',
+  'socket activation: a non-listener is rejected with its number, source and remedy, and left open',
   async (t) => {
     const directory = shortDirectory(t)
     const pipe = openPipe()
@@ -193,7 +199,7 @@ t.test(
       ],
     ] as const) {
       t.equal(await refusal(t, `fd:${fd}`), `cannot listen on fd:${fd}: descriptor ${fd} ${what}`)
-      // The good one before it is given back too.
+      // The valid socket before it is released too.
       t.equal(
         await refusal(t, 'systemd', handed([listener], [fd])),
         `cannot listen on systemd: descriptor ${fd} from LISTEN_FDS ${what}`,
@@ -205,11 +211,11 @@ t.test(
   },
 )
 
-t.test('what was handed in is never unlinked and never shut down', async (t) => {
+t.test('socket activation: an inherited socket is never unlinked or shut down', async (t) => {
   const path = join(shortDirectory(t), 's')
   for (const end of [closeListener, retireListener]) {
     for (const open of [() => tcp(), () => unix(path)]) {
-      // Two descriptors of one listener, as it is with whoever handed it in.
+      // Two descriptors for one listener, as with the process that passed it in.
       const theirs = open()
       const listener = only(await adopt(`fd:${binding.duplicate(theirs, 3)}`))
       const { address } = listener
@@ -227,54 +233,60 @@ t.test('what was handed in is never unlinked and never shut down', async (t) => 
   }
 })
 
-t.test('what is adopted comes after what is opened, each in its order', async (t) => {
-  const path = join(shortDirectory(t), 's')
-  const [a, b, c] = [tcp(), tcp(), tcp()]
-  const addresses = ['own=127.0.0.1:0', 'systemd:web', `unix:${path}`, `fd:${c}`].map((text) =>
-    parseListenAddress(text),
-  )
-  const listeners = await openWithHanded(addresses, handed([a, 'web'], [b, 'web']))
-  t.same(
-    listeners.map(({ name, inherited }) => [name.replace(/\d+$/, 'N'), inherited]),
-    [
-      ['own', false],
-      [`unix:${path}`, false],
-      ['web', true],
-      ['web', true],
-      ['127.0.0.1:N', true],
-    ],
-  )
-  t.same(
-    listeners.map(({ fd }) => fd).filter((_, i) => i >= 2),
-    [a, b, c],
-  )
-  listeners.forEach(closeListener)
-  t.notOk(existsSync(path))
-})
-
-t.test('all or nothing: what was opened is closed, what was handed in stays open', async (t) => {
-  const path = join(shortDirectory(t), 's')
-  const fd = tcp()
-  const open = descriptorsOf()
-  for (const [texts, sentence] of [
-    [['0', `unix:${path}`, `fd:${fd}`, 'fd:1048575'], /descriptor 1048575 is not open/],
-    [['0', `unix:${path}`, 'systemd', 'unix:/nowhere/s'], /its directory does not exist/],
-    [['0', 'systemd', `fd:${fd}`], /on fd:\d+: descriptor \d+ is already in use by systemd$/],
-    [['systemd', 'systemd:a'], /on systemd:a: descriptor \d+ is already in use by systemd$/],
-    [['0', 'systemd:b'], /no socket with that name was passed in, only "a"; /],
-  ] as const) {
-    const addresses = texts.map((text) => parseListenAddress(text))
-    const error: unknown = await openWithHanded(addresses, handed([fd, 'a'])).catch((e) => e)
-    t.type(error, ListenError)
-    t.match((error as Error).message, sentence)
-    t.same(descriptorsOf(), open)
+t.test(
+  'socket activation: inherited listeners come after opened ones, each in their order',
+  async (t) => {
+    const path = join(shortDirectory(t), 's')
+    const [a, b, c] = [tcp(), tcp(), tcp()]
+    const addresses = ['own=127.0.0.1:0', 'systemd:web', `unix:${path}`, `fd:${c}`].map((text) =>
+      parseListenAddress(text),
+    )
+    const listeners = await openWithHanded(addresses, handed([a, 'web'], [b, 'web']))
+    t.same(
+      listeners.map(({ name, inherited }) => [name.replace(/\d+$/, 'N'), inherited]),
+      [
+        ['own', false],
+        [`unix:${path}`, false],
+        ['web', true],
+        ['web', true],
+        ['127.0.0.1:N', true],
+      ],
+    )
+    t.same(
+      listeners.map(({ fd }) => fd).filter((_, i) => i >= 2),
+      [a, b, c],
+    )
+    listeners.forEach(closeListener)
     t.notOk(existsSync(path))
-  }
-  close(fd)
-})
+  },
+)
 
 t.test(
-  'a listener on standard input, as inetd has it, is moved out of the way of libuv',
+  'socket activation: on failure, opened sockets are closed and inherited ones stay open',
+  async (t) => {
+    const path = join(shortDirectory(t), 's')
+    const fd = tcp()
+    const open = descriptorsOf()
+    for (const [texts, sentence] of [
+      [['0', `unix:${path}`, `fd:${fd}`, 'fd:1048575'], /descriptor 1048575 is not open/],
+      [['0', `unix:${path}`, 'systemd', 'unix:/nowhere/s'], /its directory does not exist/],
+      [['0', 'systemd', `fd:${fd}`], /on fd:\d+: descriptor \d+ is already in use by systemd$/],
+      [['systemd', 'systemd:a'], /on systemd:a: descriptor \d+ is already in use by systemd$/],
+      [['0', 'systemd:b'], /no socket with that name was passed in, only "a"; /],
+    ] as const) {
+      const addresses = texts.map((text) => parseListenAddress(text))
+      const error: unknown = await openWithHanded(addresses, handed([fd, 'a'])).catch((e) => e)
+      t.type(error, ListenError)
+      t.match((error as Error).message, sentence)
+      t.same(descriptorsOf(), open)
+      t.notOk(existsSync(path))
+    }
+    close(fd)
+  },
+)
+
+t.test(
+  "socket activation: a listener on stdin, as from inetd, is moved away from libuv's descriptors",
   async (t) => {
     const program = `
     import { readdirSync, readFileSync } from 'node:fs'
@@ -316,4 +328,4 @@ t.test(
   },
 )
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('socket activation: no descriptor is leaked', nothingIsLeft)

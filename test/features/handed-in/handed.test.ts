@@ -1,4 +1,4 @@
-/** What the environment hands in: what is read, what is ignored, what is refused and in which words. */
+/** The socket activation variables: what is parsed, what is ignored, and the text of each error. */
 
 import t from 'tap'
 import { UsageError } from '../../../src/errors.js'
@@ -13,108 +13,128 @@ const listen = (fd: number, name = '') => ({ fd, name, source: 'LISTEN_FDS' })
 const upstart = (fd: number) => ({ fd, name: '', source: 'UPSTART_FDS' })
 const starter = (fd: number, name: string) => ({ fd, name, source: 'SERVER_STARTER_PORT' })
 
-t.test('each way of handing in is read, in the order of the variables', async (t) => {
-  for (const [env, sockets] of [
-    [{}, []],
-    [{ ...ours, LISTEN_FDS: '0' }, []],
-    [{ ...ours, LISTEN_FDS: '0', LISTEN_FDNAMES: '' }, []],
-    [{ ...ours, LISTEN_FDS: '1' }, [listen(3)]],
-    [{ ...ours, LISTEN_FDS: '2', LISTEN_FDNAMES: 'web:api' }, [listen(3, 'web'), listen(4, 'api')]],
-    [
-      { ...ours, LISTEN_FDS: '3', LISTEN_FDNAMES: 'web:web:unknown' },
-      [listen(3, 'web'), listen(4, 'web'), listen(5)],
-    ],
-    [{ ...ours, LISTEN_FDS: '2', LISTEN_FDNAMES: ':a b' }, [listen(3), listen(4, 'a b')]],
-    [{ UPSTART_FDS: '' }, []],
-    [{ UPSTART_FDS: '0' }, [upstart(0)]],
-    [{ UPSTART_FDS: '3 5  4 ' }, [upstart(3), upstart(5), upstart(4)]],
-    [{ SERVER_STARTER_PORT: '' }, []],
-    [{ SERVER_STARTER_PORT: '8000=3' }, [starter(3, '8000')]],
-    [
-      { SERVER_STARTER_PORT: '127.0.0.1:80=4;[::1]:80=5;/tmp/a=b.sock=6;' },
-      [starter(4, '127.0.0.1:80'), starter(5, '[::1]:80'), starter(6, '/tmp/a=b.sock')],
-    ],
-    [
-      { ...ours, LISTEN_FDS: '1', UPSTART_FDS: '9', SERVER_STARTER_PORT: '80=7' },
-      [listen(3), upstart(9), starter(7, '80')],
-    ],
-  ] as const) {
-    t.strictSame(parseHanded(env, pid), sockets, JSON.stringify(env))
-  }
-  t.equal(parseHanded({ ...ours, LISTEN_FDS: '1024' }, pid).length, 1024)
-})
+t.test(
+  'parseInheritedSockets: reads systemd, upstart and Server::Starter variables, in that order',
+  async (t) => {
+    for (const [env, sockets] of [
+      [{}, []],
+      [{ ...ours, LISTEN_FDS: '0' }, []],
+      [{ ...ours, LISTEN_FDS: '0', LISTEN_FDNAMES: '' }, []],
+      [{ ...ours, LISTEN_FDS: '1' }, [listen(3)]],
+      [
+        { ...ours, LISTEN_FDS: '2', LISTEN_FDNAMES: 'web:api' },
+        [listen(3, 'web'), listen(4, 'api')],
+      ],
+      [
+        { ...ours, LISTEN_FDS: '3', LISTEN_FDNAMES: 'web:web:unknown' },
+        [listen(3, 'web'), listen(4, 'web'), listen(5)],
+      ],
+      [{ ...ours, LISTEN_FDS: '2', LISTEN_FDNAMES: ':a b' }, [listen(3), listen(4, 'a b')]],
+      [{ UPSTART_FDS: '' }, []],
+      [{ UPSTART_FDS: '0' }, [upstart(0)]],
+      [{ UPSTART_FDS: '3 5  4 ' }, [upstart(3), upstart(5), upstart(4)]],
+      [{ SERVER_STARTER_PORT: '' }, []],
+      [{ SERVER_STARTER_PORT: '8000=3' }, [starter(3, '8000')]],
+      [
+        { SERVER_STARTER_PORT: '127.0.0.1:80=4;[::1]:80=5;/tmp/a=b.sock=6;' },
+        [starter(4, '127.0.0.1:80'), starter(5, '[::1]:80'), starter(6, '/tmp/a=b.sock')],
+      ],
+      [
+        { ...ours, LISTEN_FDS: '1', UPSTART_FDS: '9', SERVER_STARTER_PORT: '80=7' },
+        [listen(3), upstart(9), starter(7, '80')],
+      ],
+    ] as const) {
+      t.strictSame(parseHanded(env, pid), sockets, JSON.stringify(env))
+    }
+    t.equal(parseHanded({ ...ours, LISTEN_FDS: '1024' }, pid).length, 1024)
+  },
+)
 
-t.test('what was meant for another process is ignored, however wrong it is', async (t) => {
-  for (const env of [
-    { LISTEN_FDS: '1' },
-    { LISTEN_FDS: 'abc' },
-    { LISTEN_PID: '1', LISTEN_FDS: '1' },
-    { LISTEN_PID: '1', LISTEN_FDS: 'abc', LISTEN_FDNAMES: 'a:b' },
-    { ...ours },
-    { ...ours, LISTEN_FDNAMES: 'a' },
-  ]) {
-    t.strictSame(parseHanded(env, pid), [], JSON.stringify(env))
-  }
-})
+t.test(
+  'parseInheritedSockets: ignores variables meant for another process, even invalid ones',
+  async (t) => {
+    for (const env of [
+      { LISTEN_FDS: '1' },
+      { LISTEN_FDS: 'abc' },
+      { LISTEN_PID: '1', LISTEN_FDS: '1' },
+      { LISTEN_PID: '1', LISTEN_FDS: 'abc', LISTEN_FDNAMES: 'a:b' },
+      { ...ours },
+      { ...ours, LISTEN_FDNAMES: 'a' },
+    ]) {
+      t.strictSame(parseHanded(env, pid), [], JSON.stringify(env))
+    }
+  },
+)
 
 const refused = (env: Record<string, string>) => refusal(() => parseHanded(env, pid))
 
-t.test('a malformed value is refused in a sentence with the variable and the value', async (t) => {
-  const must = (name: string, what: string, texts: string[], LISTEN_FDS = '1') => {
-    for (const text of texts) {
-      const said = refused({ ...ours, LISTEN_FDS, [name]: text })
-      t.equal(said, `${name} must ${what}, not ${JSON.stringify(text)}`)
-    }
-  }
-  const counts = ['-1', 'abc', '1e9', '', ' 1', '1025', '0x1', '99999999999']
-  must('LISTEN_FDS', 'be a number from 0 to 1024', counts)
-  must('LISTEN_PID', 'be a process ID', ['abc', '', '-1', '47 11', '12345678901'])
-  must('LISTEN_FDNAMES', 'have as many names as LISTEN_FDS has sockets, 2', ['a', 'a:b:c', ''], '2')
-  must('LISTEN_FDNAMES', 'have printable ASCII names of at most 255 characters', ['a\n'])
-  const fds = ['x', '3,4', '3 -1', '1048576', '3\n']
-  must('UPSTART_FDS', 'have descriptors from 0 to 1048575, separated by spaces', fds)
-  const pairs = ['80', '80=', '=3', '80=x', '80=-1', '80=1048576', '80=3;x', '80=3\n']
-  const form = 'have ADDRESS=DESCRIPTOR for each socket, separated by semicolons'
-  must('SERVER_STARTER_PORT', form, pairs)
-  const once = 'pass each socket only once'
-  t.equal(refused({ UPSTART_FDS: '3 3' }), `descriptor 3 is listed twice in UPSTART_FDS: ${once}`)
-  const both = refused({ ...ours, LISTEN_FDS: '1', UPSTART_FDS: '3' })
-  t.equal(both, `descriptor 3 is listed both in LISTEN_FDS and in UPSTART_FDS: ${once}`)
-  for (const [name, text, sentence] of [
-    ['LISTEN_FDNAMES', 'x'.repeat(256), /^LISTEN_FDNAMES must have printable ASCII names /],
-    ['UPSTART_FDS', '3 '.repeat(1025), /^UPSTART_FDS must have at most 1024 sockets, not "3 3/],
-    ['SERVER_STARTER_PORT', 'x'.repeat(400_000), /^SERVER_STARTER_PORT must have at most \d+ /],
-  ] as const) {
-    const said = refused({ ...ours, LISTEN_FDS: '1', [name]: text })
-    t.match(said, sentence)
-    t.ok(said.length <= 250, 'the value is cut')
-  }
-})
-
-t.test('whatever the values, they are read or refused with a usage error', async () => {
-  const text = fc.oneof(
-    fc.string(),
-    fc.array(fc.constantFrom('3', '=', ';', ':', ' ', '-', 'a', '9')).map((all) => all.join('')),
-  )
-  const some = { requiredKeys: [] }
-  const record = fc.record(
-    { LISTEN_FDS: text, LISTEN_FDNAMES: text, UPSTART_FDS: text, SERVER_STARTER_PORT: text },
-    some,
-  )
-  fc.assert(
-    fc.property(record, (env) => {
-      try {
-        return parseHanded({ ...ours, ...env }, pid).every(({ fd }) => Number.isInteger(fd))
-      } catch (error) {
-        return error instanceof UsageError
+t.test(
+  'parseInheritedSockets: a malformed value gets an error with the variable and the value',
+  async (t) => {
+    const must = (name: string, what: string, texts: string[], LISTEN_FDS = '1') => {
+      for (const text of texts) {
+        const said = refused({ ...ours, LISTEN_FDS, [name]: text })
+        t.equal(said, `${name} must ${what}, not ${JSON.stringify(text)}`)
       }
-    }),
-    { numRuns: 2_000 },
-  )
-})
+    }
+    const counts = ['-1', 'abc', '1e9', '', ' 1', '1025', '0x1', '99999999999']
+    must('LISTEN_FDS', 'be a number from 0 to 1024', counts)
+    must('LISTEN_PID', 'be a process ID', ['abc', '', '-1', '47 11', '12345678901'])
+    must(
+      'LISTEN_FDNAMES',
+      'have as many names as LISTEN_FDS has sockets, 2',
+      ['a', 'a:b:c', ''],
+      '2',
+    )
+    must('LISTEN_FDNAMES', 'have printable ASCII names of at most 255 characters', ['a\n'])
+    const fds = ['x', '3,4', '3 -1', '1048576', '3\n']
+    must('UPSTART_FDS', 'have descriptors from 0 to 1048575, separated by spaces', fds)
+    const pairs = ['80', '80=', '=3', '80=x', '80=-1', '80=1048576', '80=3;x', '80=3\n']
+    const form = 'have ADDRESS=DESCRIPTOR for each socket, separated by semicolons'
+    must('SERVER_STARTER_PORT', form, pairs)
+    const once = 'pass each socket only once'
+    t.equal(refused({ UPSTART_FDS: '3 3' }), `descriptor 3 is listed twice in UPSTART_FDS: ${once}`)
+    const both = refused({ ...ours, LISTEN_FDS: '1', UPSTART_FDS: '3' })
+    t.equal(both, `descriptor 3 is listed both in LISTEN_FDS and in UPSTART_FDS: ${once}`)
+    for (const [name, text, sentence] of [
+      ['LISTEN_FDNAMES', 'x'.repeat(256), /^LISTEN_FDNAMES must have printable ASCII names /],
+      ['UPSTART_FDS', '3 '.repeat(1025), /^UPSTART_FDS must have at most 1024 sockets, not "3 3/],
+      ['SERVER_STARTER_PORT', 'x'.repeat(400_000), /^SERVER_STARTER_PORT must have at most \d+ /],
+    ] as const) {
+      const said = refused({ ...ours, LISTEN_FDS: '1', [name]: text })
+      t.match(said, sentence)
+      t.ok(said.length <= 250, 'the value is truncated')
+    }
+  },
+)
 
 t.test(
-  'the variables are gone afterwards, also when they were refused or meant for another',
+  'parseInheritedSockets: any input is either parsed or rejected with a UsageError',
+  async () => {
+    const text = fc.oneof(
+      fc.string(),
+      fc.array(fc.constantFrom('3', '=', ';', ':', ' ', '-', 'a', '9')).map((all) => all.join('')),
+    )
+    const some = { requiredKeys: [] }
+    const record = fc.record(
+      { LISTEN_FDS: text, LISTEN_FDNAMES: text, UPSTART_FDS: text, SERVER_STARTER_PORT: text },
+      some,
+    )
+    fc.assert(
+      fc.property(record, (env) => {
+        try {
+          return parseHanded({ ...ours, ...env }, pid).every(({ fd }) => Number.isInteger(fd))
+        } catch (error) {
+          return error instanceof UsageError
+        }
+      }),
+      { numRuns: 2_000 },
+    )
+  },
+)
+
+t.test(
+  'takeInheritedSockets: deletes the variables, even if invalid or meant for another process',
   async (t) => {
     const rest = { PATH: '/bin', LISTEN: 'x' }
     const all = {

@@ -1,4 +1,4 @@
-/** Hooks: called at the events of their names, and harmless when they fail. */
+/** Hooks are called on the events of the same name, and their failures are harmless. */
 
 import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
@@ -6,7 +6,7 @@ import { test } from 'tap'
 import { attachHooks } from '../../../src/features/hooks/hooks.js'
 import { until } from '../../harness/processes.js'
 
-test('each hook is called at its event, with what the event tells', async (t) => {
+test("attachHooks: each hook is called on its event, with the event's payload", async (t) => {
   const emitter = new EventEmitter()
   const told: unknown[] = []
   const names = ['Ready', 'Spawn', 'Idle', 'Gone', 'Round', 'Overload', 'Reload', 'Stop']
@@ -24,7 +24,7 @@ test('each hook is called at its event, with what the event tells', async (t) =>
   for (const event of events) t.equal(emitter.listenerCount(event), 0)
 })
 
-test('a hook that throws or rejects is logged, and nothing else comes of it', async (t) => {
+test('attachHooks: a hook that throws or rejects is only logged', async (t) => {
   const said: string[] = []
   const log = pino({ level: 'info' }, { write: (line: string) => said.push(JSON.parse(line)) })
   const emitter = new EventEmitter()

@@ -1,4 +1,4 @@
-/** How long an app may work for a client that has gone, with made-up time. */
+/** How long an app may keep working for a client that has disconnected, with mocked timers. */
 
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
@@ -16,7 +16,7 @@ function abandon(promise?: Promise<unknown>): Abandoned {
 
 const never = new Promise(() => {})
 
-test('who forgets a request has its slot for 30 s, and from then on for 0.5 s', async (t) => {
+test('Abandoned: a forgotten request holds its slot for 30 s, and later ones for 0.5 s', async (t) => {
   mock.timers.enable({ apis: ['setTimeout'] })
   t.teardown(() => mock.timers.reset())
   const [first, promised, expired] = [abandon(), abandon(never), abandon(never)]
@@ -30,7 +30,11 @@ test('who forgets a request has its slot for 30 s, and from then on for 0.5 s', 
 
   const [second, again] = [abandon(), abandon(never)]
   mock.timers.tick(500)
-  t.strictSame([second.isOver, again.isOver], [true, false], 'a promise is waited for as before')
+  t.strictSame(
+    [second.isOver, again.isOver],
+    [true, false],
+    'a pending promise still gets the full time',
+  )
   mock.timers.tick(29_500)
   t.ok(again.isOver)
 })

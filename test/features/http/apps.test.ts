@@ -1,4 +1,4 @@
-/** Which apps are served, unchanged, and what is said about anything else. */
+/** Which kinds of apps are served unchanged, and the errors for everything else. */
 
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -21,7 +21,7 @@ const app = (_: IncomingMessage, res: ServerResponse) => res.end('app')
 const wanted =
   'must be a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
-t.test('what is no app is named', async (t) => {
+t.test('prepareHttp: an export that is not an app is described in the error', async (t) => {
   for (const [found, name] of [
     [null, 'null'],
     [undefined, 'undefined'],
@@ -38,7 +38,8 @@ t.test('what is no app is named', async (t) => {
       message: `the default export of handler ${path} is not an app: it is ${name}, but ${wanted}`,
     })
   }
-  // In code it is the caller who can wait; a module cannot, if it is CommonJS.
+  // A caller of http() can await a promise first. A CommonJS module cannot, so its promise is
+  // accepted.
   t.throws(() => http(Promise.resolve(app)), {
     message: `the app given to http() is not an app: it is a promise, which must be awaited first, but ${wanted}`,
   })
@@ -58,14 +59,18 @@ t.test('what is no app is named', async (t) => {
   })
 })
 
-t.test('a handler may have http() of another release', async (t) => {
+t.test('prepareHttp: a handler may use http() from another release', async (t) => {
   const service = await prepare({ default: http(app) })
   const madeBy = (other: object) =>
     prepare({ default: Object.assign(() => {}, { [Symbol.for('preforkd.http')]: other }) })
   const { version, ...first } = service
   t.equal(version, 1)
   t.equal(await madeBy(first), first, 'the first release wrote no version')
-  t.equal((await madeBy({ ...service, more: 1 })).handler, service.handler, 'it may know more')
+  t.equal(
+    (await madeBy({ ...service, more: 1 })).handler,
+    service.handler,
+    'unknown extra fields are allowed',
+  )
   const { server: _, ...before } = first
   for (const [other, which] of [
     [{ ...service, version: 2 }, 'a later'],
@@ -79,7 +84,7 @@ t.test('a handler may have http() of another release', async (t) => {
 })
 
 t.test(
-  'an app that has called listen() is refused; another server may be told to unref()',
+  'prepareHttp: an app that has called listen() is rejected, but an unref()ed server is ignored',
   async (t) => {
     const server = createServer(app).listen(0, '127.0.0.1')
     const listens = { name: 'KidError', message: / has called listen\(\): only export the app, / }
@@ -90,7 +95,7 @@ t.test(
     await t.rejects(
       prepare({ default: app }),
       listens,
-      'a function cannot say so, but the process can',
+      'for a function, the listening server is found in the process',
     )
     await prepare({ default: createServer(app) })
     server.unref()
@@ -98,7 +103,7 @@ t.test(
   },
 )
 
-t.test('a Hono app needs its adapter beside it', async (t) => {
+t.test('prepareHttp: a Hono app needs its Node.js adapter installed', async (t) => {
   const { default: hono } = await import(fixture('apps/hono.js'))
   await t.rejects(prepare({ default: hono }, '/nowhere/app.js'), {
     message:
@@ -106,7 +111,7 @@ t.test('a Hono app needs its adapter beside it', async (t) => {
   })
 })
 
-t.test('an app that does not get ready says so', async (t) => {
+t.test('prepareHttp: an app whose ready() fails is reported', async (t) => {
   const ready = async () => {
     throw new Error('no database')
   }
@@ -118,7 +123,7 @@ t.test('an app that does not get ready says so', async (t) => {
 })
 
 for (const name of ['express', 'fastify', 'koa', 'hono']) {
-  t.test(`an app of ${name} is served unchanged`, async (t) => {
+  t.test(`http: an app of ${name} is served unchanged`, async (t) => {
     const from = fixture(`apps/${name}.js`)
     const service = await prepare(await import(from), from)
     await service.ready()
@@ -127,7 +132,7 @@ for (const name of ['express', 'fastify', 'koa', 'hono']) {
   })
 }
 
-t.test('a server keeps its listeners, those that are added later, and its own ways', async (t) => {
+t.test('http: a server keeps its listeners, including later ones and checkContinue', async (t) => {
   const seen: string[] = []
   const server = createServer((_, res) => {
     seen.push('first')
@@ -150,7 +155,7 @@ t.test('a server keeps its listeners, those that are added later, and its own wa
   })
 })
 
-t.test('what an app throws costs its request, not the kid', async (t) => {
+t.test('http: an exception in the app fails its request, not the kid', async (t) => {
   const thrower = (req: IncomingMessage, res: ServerResponse) => {
     res.setHeader('Content-Length', 5)
     if (req.url === '/begun') res.write('be')
@@ -162,7 +167,7 @@ t.test('what an app throws costs its request, not the kid', async (t) => {
     const failure = { status: 500, size: 22, text: 'Internal Server Error\n', failed: undefined }
     t.match(await ask(serving.port), failure)
     const begun = await serving.ask(get('/begun'))
-    t.not(begun.result, 'timeout', 'what has begun is cut off')
+    t.not(begun.result, 'timeout', 'a response that has begun is cut off')
     t.match(begun.text, /^(HTTP\/1\.1 200 .*be)?$/s)
     t.match(serving.log, [
       { level: 50, msg: 'the app failed; its request is answered with 500' },
@@ -172,11 +177,11 @@ t.test('what an app throws costs its request, not the kid', async (t) => {
   }
 })
 
-t.test('an app may add, swap and remove its listeners while it is served', async (t) => {
+t.test('http: an app may add, swap and remove its listeners while it is served', async (t) => {
   const server = createServer(app)
   const serving = await serve(t, server, {}, { slots: 1 })
   t.match(await bodyOf(serving.port), /app$/)
-  // As tools do that replace a module in place, and as libraries do that put themselves in front.
+  // Hot-reloading tools do this, and so do libraries that put themselves in front of the app.
   const before = server.listeners('request')
   server.removeAllListeners('request')
   const next = (_: IncomingMessage, res: ServerResponse) => {
@@ -189,7 +194,7 @@ t.test('an app may add, swap and remove its listeners while it is served', async
 })
 
 t.test(
-  'tools that trace requests in emit see them, before the app is served or after',
+  'http: tracers that wrap emit see requests, whether installed before or after serving starts',
   async (t) => {
     const traced: string[] = []
     const server = createServer((_, res) => res.end(`traced: ${traced}`))
@@ -205,14 +210,14 @@ t.test(
     t.match(
       await bodyOf(serving.port, '/1'),
       /traced: before\/1$/,
-      'in the call that the app is in',
+      'the tracer runs in the same call as the app',
     )
     trace('after')
     t.match(await bodyOf(serving.port, '/2'), /traced: before\/1,after\/2,before\/2$/)
   },
 )
 
-t.test('what a program emits itself reaches its listeners', async (t) => {
+t.test('http: events that a program emits itself reach its listeners', async (t) => {
   const seen: string[] = []
   const server = createServer((req, res) => {
     seen.push(req.url ?? '')
@@ -220,13 +225,13 @@ t.test('what a program emits itself reaches its listeners', async (t) => {
   })
   server.on('session', (name) => void seen.push(name))
   await bodyOf((await serve(t, server)).port, '/outside')
-  // As tools do that ask an app without a connection.
+  // Tools that inject requests without a connection do this.
   server.emit('request', { url: '/inside' } as IncomingMessage, {} as ServerResponse)
   server.emit('session', 'a session of its own')
   t.strictSame(seen, ['/outside', '/inside', 'a session of its own'])
 })
 
-t.test('a request of HTTP/2 knows its kid when its client has gone', async (t) => {
+t.test('http: kidOf works for an HTTP/2 request after its client has disconnected', async (t) => {
   const server = createHttp2Server()
   const begun = once(server, 'request')
   server.on('request', async (request) => {

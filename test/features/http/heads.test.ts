@@ -1,4 +1,7 @@
-/** An offer of another protocol that is taken out of a request which Node.js has read. Only Node.js 26 and later need that. */
+/**
+ * Removing an Upgrade offer from a request that Node.js has already parsed. Only Node.js 26 and
+ * later need this.
+ */
 
 import { once } from 'node:events'
 import { createServer, get, type IncomingMessage } from 'node:http'
@@ -11,7 +14,7 @@ for (const [connection, left] of [
   ['upgrade, close, HTTP2-Settings', 'close'],
 ] as const) {
   t.test(
-    `of "${connection}", ${left ?? 'nothing'} is left in each form of the headers`,
+    `removing the offer from "${connection}" leaves ${left ?? 'nothing'} in every view of the headers`,
     async (t) => {
       const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
       t.teardown(() => server.close())

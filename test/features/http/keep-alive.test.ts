@@ -1,4 +1,7 @@
-/** Keep-alive: it takes no slot, ends at the next boundary once that was announced, and loses no request that has come. */
+/**
+ * Keep-alive: an idle connection holds no slot, closes only after that was announced, and loses no
+ * request that has arrived.
+ */
 
 import { createServer, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -10,7 +13,10 @@ import { logRequests } from '../../../src/features/access-log/kid/http.js'
 import { pass, until } from '../../harness/processes.js'
 import { count, get, post, serve } from './serving.js'
 
-/** Answers at once, but on /late when told to, and on /stubborn insists on keep-alive. */
+/**
+ * An app that responds at once, except that /late and /begun wait for the test, and /stubborn
+ * insists on keep-alive.
+ */
 function newApp() {
   const late: ServerResponse[] = []
   const paths: (string | undefined)[] = []
@@ -26,51 +32,56 @@ function newApp() {
   return { app, late, paths }
 }
 
-/** Nothing ends for want of time, but in tests of that. */
+/** A long timeout, so that only the tests of timeouts hit one. */
 const patient = { keepAliveTimeout: 600_000 }
 
 const closes = /\r\nConnection: close\r\n/
 const keeps = /\r\nConnection: keep-alive\r\nKeep-Alive: timeout=600\r\n/
 
-/** A few turns of the loop: both ends are in this process, and what was written is read in one. */
+/**
+ * Waits a few event loop turns. Both ends are in this process, so a write is read within one turn.
+ */
 async function turns(count = 20): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise(setImmediate)
 }
 
-t.test('an idle connection ends after keepAliveTimeout', async (t) => {
+t.test('keep-alive: an idle connection closes after keepAliveTimeout', async (t) => {
   const serving = await serve(t, newApp().app, { keepAliveTimeout: 100 })
   const { result, text } = await serving.ask(get())
   t.equal(result, 'ok')
   t.match(text, /Connection: keep-alive/)
-  t.equal(serving.cut, 0, 'which is no limit that was exceeded')
+  t.equal(serving.cut, 0, 'it does not count as cut')
 })
 
-t.test('without keep-alive each response ends its connection', async (t) => {
+t.test('keep-alive off: each response closes its connection', async (t) => {
   const serving = await serve(t, newApp().app, { keepAliveTimeout: 0 })
   const { result, text } = await serving.ask(get())
   t.equal(result, 'ok')
   t.match(text, closes)
   const stubborn = await serving.ask(get('/stubborn'))
-  t.equal(stubborn.result, 'ok', 'whatever the app says')
+  t.equal(stubborn.result, 'ok', 'even if the app asks for keep-alive')
 })
 
-t.test('an idle connection is parked, and takes a slot again for its next request', async (t) => {
-  const { app, late } = newApp()
-  const serving = await serve(t, app, patient, { slots: 1 })
-  const client = serving.client(get())
-  await client.heard(/done$/)
-  await until(() => serving.parked === 1, 'it to be parked')
-  t.equal(serving.freeSlots, 1)
-  client.say(get('/late'))
-  await until(() => late.length === 1, 'its request')
-  t.equal(serving.parked, 0)
-  t.equal(serving.freeSlots, 0)
-  late[0]?.end('late')
-  await client.heard(/late$/)
-  await until(() => serving.freeSlots === 1, 'the slot to be free')
-})
+t.test(
+  'keep-alive: an idle connection is parked, and takes a slot again for its next request',
+  async (t) => {
+    const { app, late } = newApp()
+    const serving = await serve(t, app, patient, { slots: 1 })
+    const client = serving.client(get())
+    await client.heard(/done$/)
+    await until(() => serving.parked === 1, 'the connection to be parked')
+    t.equal(serving.freeSlots, 1)
+    client.say(get('/late'))
+    await until(() => late.length === 1, 'the second request')
+    t.equal(serving.parked, 0)
+    t.equal(serving.freeSlots, 0)
+    late[0]?.end('late')
+    await client.heard(/late$/)
+    await until(() => serving.freeSlots === 1, 'the slot to be free')
+  },
+)
 
-t.test('an idle connection keeps nothing of its last request', async (t) => {
+t.test('keep-alive: an idle connection retains nothing of its last request', async (t) => {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc')
   const requests: WeakRef<object>[] = []
@@ -97,7 +108,7 @@ t.test('an idle connection keeps nothing of its last request', async (t) => {
   await client.heard(/done[\s\S]+done$/)
 })
 
-t.test('a client that has not sent a whole head needs no slot', async (t) => {
+t.test('keep-alive: a client that has not sent complete headers holds no slot', async (t) => {
   const serving = await serve(t, newApp().app, patient, { slots: 1 })
   const silent = serving.client()
   const half = serving.client(get().slice(0, 9))
@@ -110,24 +121,24 @@ t.test('a client that has not sent a whole head needs no slot', async (t) => {
   await silent.heard(/done$/)
 })
 
-t.test('a client that goes while its request waits is forgotten', async (t) => {
+t.test('keep-alive: a waiting request is dropped if its client disconnects', async (t) => {
   const { app, late, paths } = newApp()
   const serving = await serve(t, app, patient, { slots: 1 })
   const busy = serving.client(get('/late'))
   await until(() => late.length === 1, 'the slot to be taken')
   const waits = serving.client(get('/never'))
-  await until(() => serving.book.waiting === 1, 'it to wait')
+  await until(() => serving.book.waiting === 1, 'the request to wait for a slot')
   await waits.drop()
-  await until(() => serving.book.waiting === 0, 'it to be forgotten')
+  await until(() => serving.book.waiting === 0, 'the request to be dropped')
   late[0]?.end('late')
   await busy.heard(/late$/)
   t.strictSame(paths, ['/late'])
 })
 
-t.test('a request that was refused while it waited is not executed', async (t) => {
+t.test('keep-alive: a request that was rejected while it waited is not executed', async (t) => {
   const { app, late, paths } = newApp()
   const server = createServer(app)
-  // As Node.js's own documentation has it.
+  // This handler is the one from Node's documentation.
   server.on('clientError', (_, socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
   const serving = await serve(t, server, patient, { slots: 1 })
   const busy = serving.client(get('/late'))
@@ -139,7 +150,7 @@ t.test('a request that was refused while it waited is not executed', async (t) =
   t.strictSame(paths, ['/late'])
 })
 
-t.test('a client that goes in the turn in which it gets a slot holds up nobody', async (t) => {
+t.test('keep-alive: a client that disconnects just as it gets a slot blocks nobody', async (t) => {
   const { app, late, paths } = newApp()
   const server = createServer(app)
   const sockets: Socket[] = []
@@ -148,7 +159,7 @@ t.test('a client that goes in the turn in which it gets a slot holds up nobody',
   const busy = serving.client(get('/late'))
   await until(() => late.length === 1, 'the slot to be taken')
   const goes = serving.client(get('/never'))
-  await until(() => serving.book.waiting === 1, 'it to wait')
+  await until(() => serving.book.waiting === 1, 'the request to wait for a slot')
   sockets[1]?.destroy()
   late[0]?.end('late')
   await busy.heard(/late$/)
@@ -158,20 +169,20 @@ t.test('a client that goes in the turn in which it gets a slot holds up nobody',
   t.strictSame(paths, ['/late'])
 })
 
-t.test('a client that goes while it is being answered is told of', async (t) => {
+t.test('keep-alive: a client that disconnects during its request is reported', async (t) => {
   const { app, late } = newApp()
   const serving = await serve(t, app, patient)
   const client = serving.client(get('/late'))
-  await until(() => late.length === 1, 'its request')
+  await until(() => late.length === 1, 'the request')
   await client.drop()
-  await until(() => serving.gone === 1, 'it to be told')
+  await until(() => serving.gone === 1, 'the disconnect to be reported')
   const served = await serving.ask(get('/', 'Connection: close\r\n'))
   t.equal(served.result, 'ok')
   await until(() => serving.open === 0, 'both to be gone')
-  t.equal(serving.gone, 1, 'not of one that was answered')
+  t.equal(serving.gone, 1, 'a client that got its response is not reported')
 })
 
-t.test('a request that waited begins in its own AsyncLocalStorage', async (t) => {
+t.test('keep-alive: a request that waited starts with an empty AsyncLocalStorage', async (t) => {
   const { AsyncLocalStorage } = await import('node:async_hooks')
   const storage = new AsyncLocalStorage<string>()
   const found: (string | undefined)[] = []
@@ -183,10 +194,10 @@ t.test('a request that waited begins in its own AsyncLocalStorage', async (t) =>
   }
   const serving = await serve(t, app, patient, { slots: 1 })
   const first = serving.client(get('/first'))
-  await until(() => late.length === 1, 'the first')
+  await until(() => late.length === 1, 'the first request')
   const second = serving.client(get('/second'))
-  await until(() => serving.book.waiting === 1, 'the second')
-  // As an app ends a response: from what it has begun for that request.
+  await until(() => serving.book.waiting === 1, 'the second request to wait')
+  // An app ends a response from within that request's async context.
   storage.run('/first', () => late[0]?.end('one'))
   await first.heard(/one$/)
   await until(() => late.length === 2, 'the second to begin')
@@ -195,7 +206,7 @@ t.test('a request that waited begins in its own AsyncLocalStorage', async (t) =>
   t.strictSame(found, [undefined, undefined])
 })
 
-t.test('a response that is to be the last says so', async (t) => {
+t.test('keep-alive: the last response has Connection: close', async (t) => {
   const serving = await serve(t, newApp().app, patient)
   const client = serving.client(get())
   await client.heard(/done/)
@@ -204,41 +215,47 @@ t.test('a response that is to be the last says so', async (t) => {
   const { result, text } = await client.outcome
   t.equal(result, 'ok')
   t.match(text.split('done'), [keeps, closes, ''])
-  t.equal((await serving.ask(get('/stubborn'))).result, 'ok', 'an app cannot insist')
+  t.equal((await serving.ask(get('/stubborn'))).result, 'ok', 'the app cannot override it')
   t.equal((await serving.ask(`${get('/', 'Connection: close\r\n')}`)).result, 'ok')
 })
 
-t.test('what was not announced does not end', async (t) => {
-  const { app, late } = newApp()
-  const serving = await serve(t, app, patient)
-  const client = serving.client(get('/begun'))
-  await client.heard(/begun/)
-  serving.shouldEnd = true
-  late[0]?.end('and ended')
-  await client.heard(/and ended/)
-  await turns()
-  client.say(get())
-  const { text } = await client.outcome
-  t.match(text.split('ended'), [keeps, closes])
-})
+t.test(
+  'keep-alive: a connection stays open if its response did not announce the close',
+  async (t) => {
+    const { app, late } = newApp()
+    const serving = await serve(t, app, patient)
+    const client = serving.client(get('/begun'))
+    await client.heard(/begun/)
+    serving.shouldEnd = true
+    late[0]?.end('and ended')
+    await client.heard(/and ended/)
+    await turns()
+    client.say(get())
+    const { text } = await client.outcome
+    t.match(text.split('ended'), [keeps, closes])
+  },
+)
 
-t.test('of requests that came together the last one announces the end', async (t) => {
-  const { app, late } = newApp()
-  const serving = await serve(t, app, patient)
-  // The first is answered last.
-  const client = serving.client(get('/late') + get() + get())
-  while (late.length === 0) await new Promise(setImmediate)
-  await turns()
-  serving.shouldEnd = true
-  late[0]?.end('late')
-  await client.heard(/late.*done.*done$/s)
-  client.say(get())
-  const { text } = await client.outcome
-  t.equal(count(text, /200 OK/), 4)
-  t.equal(count(text, closes), 1)
-})
+t.test(
+  'keep-alive: of pipelined requests, only the last response announces the close',
+  async (t) => {
+    const { app, late } = newApp()
+    const serving = await serve(t, app, patient)
+    // The first request is answered last.
+    const client = serving.client(get('/late') + get() + get())
+    while (late.length === 0) await new Promise(setImmediate)
+    await turns()
+    serving.shouldEnd = true
+    late[0]?.end('late')
+    await client.heard(/late.*done.*done$/s)
+    client.say(get())
+    const { text } = await client.outcome
+    t.equal(count(text, /200 OK/), 4)
+    t.equal(count(text, closes), 1)
+  },
+)
 
-t.test('what comes after the response that was the last is never begun', async (t) => {
+t.test('keep-alive: a request that follows the last response is never started', async (t) => {
   const { app, late, paths } = newApp()
   const serving = await serve(t, app, patient)
   serving.shouldEnd = true
@@ -247,14 +264,14 @@ t.test('what comes after the response that was the last is never begun', async (
   client.say(get('/never'))
   await turns(3)
   late[0]?.end()
-  t.equal((await client.outcome).result, 'ok', 'and does no harm to the response')
+  t.equal((await client.outcome).result, 'ok', 'the last response is still delivered')
   t.strictSame(paths, ['/begun'])
   const together = await serving.ask(get() + get('/never'))
   t.equal(together.result, 'ok')
   t.strictSame(paths, ['/begun', '/'])
 })
 
-t.test('an app that announces the end is heard as well', async (t) => {
+t.test("keep-alive: an app's own Connection: close is respected", async (t) => {
   const ways: ((res: ServerResponse) => void)[] = [
     (res) => void res.setHeader('Connection', 'close'),
     (res) => void res.writeHead(200, { Connection: 'close' }),
@@ -275,12 +292,12 @@ t.test('an app that announces the end is heard as well', async (t) => {
   }
 })
 
-t.test('the last response reaches a client that goes on sending', async (t) => {
+t.test('keep-alive: the last response reaches a client that keeps sending', async (t) => {
   const large = 'x'.repeat(1_000_000)
   const serving = await serve(t, (_: unknown, res: ServerResponse) => res.end(large), patient)
   serving.shouldEnd = true
   const client = serving.client(get())
-  // Behind the response that was announced as the last, and unread when it has been sent.
+  // These requests follow the last response, and are still unread when it has been sent.
   client.socket.once('data', () => client.say(get('/never').repeat(10_000)))
   const { result, text } = await client.outcome
   t.equal(result, 'ok', 'no reset')
@@ -288,7 +305,7 @@ t.test('the last response reaches a client that goes on sending', async (t) => {
 })
 
 t.test(
-  'a drain lets idle connections live until their next request, or until its grace is over',
+  'drainGrace: idle connections stay open until their next request or the end of the grace period',
   async (t) => {
     const { app, late } = newApp()
     const serving = await serve(t, app, { ...patient, drainGrace: 300 })
@@ -298,25 +315,25 @@ t.test(
     const idle = serving.client(get())
     const gone = serving.client(get())
     await Promise.all([idle.heard(/done/), gone.heard(/done/), begun.heard(/begun/)])
-    await until(() => late.length === 2 && serving.open === 5, 'all of them')
+    await until(() => late.length === 2 && serving.open === 5, 'all five connections')
     serving.drain.abort()
     await turns()
-    t.equal(serving.open, 5, 'nobody is cut off')
+    t.equal(serving.open, 5, 'no connection is closed at once')
     idle.say(get())
     t.match((await idle.outcome).text.split('done'), [keeps, closes, ''])
     for (const response of late) response.end('late')
     t.match((await busy.outcome).text, closes)
-    // Its head was sent before the drain, so it could not be told: it lives on, too.
+    // Its headers were sent before the drain without `Connection: close`, so it stays open too.
     await begun.heard(/late/)
     begun.say(get())
     t.match((await begun.outcome).text.split('late'), [keeps, closes])
-    t.equal((await gone.outcome).result, 'ok', 'when the grace is over')
+    t.equal((await gone.outcome).result, 'ok', 'an idle connection closes after the grace period')
     t.equal((await silent.outcome).result, 'closed')
     await until(() => serving.open === 0, 'all to be gone')
   },
 )
 
-t.test('without a grace idle connections end with the drain', async (t) => {
+t.test('drainGrace 0: idle connections close when the drain begins', async (t) => {
   const serving = await serve(t, newApp().app, { ...patient, drainGrace: 0 })
   const idle = serving.client(get())
   await idle.heard(/done/)
@@ -324,13 +341,13 @@ t.test('without a grace idle connections end with the drain', async (t) => {
   t.equal((await idle.outcome).result, 'ok')
 })
 
-t.test('what is parked ends when the parent says so', async (t) => {
+t.test('unpark: closes parked connections, but not busy ones', async (t) => {
   const { app, late } = newApp()
   const serving = await serve(t, app, patient)
   const idle = serving.client(get())
   const busy = serving.client(get('/late'))
   await idle.heard(/done/)
-  await until(() => late.length === 1, 'the other')
+  await until(() => late.length === 1, 'the busy request')
   serving.unpark()
   t.equal((await idle.outcome).result, 'ok')
   late[0]?.end('late')
@@ -339,7 +356,7 @@ t.test('what is parked ends when the parent says so', async (t) => {
 })
 
 t.test(
-  'but not if the app itself has set a grace, of which the parent does not know',
+  'unpark: is ignored if the app has set its own drainGrace, which the parent does not know',
   async (t) => {
     const serving = await serve(t, newApp().app, { ...patient, drainGrace: 300 })
     const idle = serving.client(get())
@@ -352,40 +369,40 @@ t.test(
   },
 )
 
-t.test('a request that was under way when its connection was to end is served', async (t) => {
+t.test('unpark: a request that was already in flight is served', async (t) => {
   const serving = await serve(t, newApp().app, patient)
   const client = serving.client(get())
   await client.heard(/done/)
-  // Written before this returns, read by the server in the next turn of the loop: after it was told.
+  // This is written now, but the server reads it in the next turn, after the unpark.
   client.say(get())
   serving.unpark()
   await client.heard(/done.*done$/s)
 })
 
-t.test('half a request that was under way then is waited for', async (t) => {
+t.test('unpark: a partly received request is waited for', async (t) => {
   const serving = await serve(t, newApp().app, patient)
   const client = serving.client(get())
   await client.heard(/done/)
   const next = get()
   client.say(next.slice(0, 9))
   serving.unpark()
-  // More turns of the loop than it takes to end an idle connection.
+  // More turns than it takes to close an idle connection.
   await turns(9)
   client.say(next.slice(9))
   await t.resolves(client.heard(/done.*done/s))
 })
 
 t.test(
-  'if there are too many connections, silent ones are dropped first, unless they are new, and then those idle longest',
+  'too many parked connections: silent ones close first unless they are new, then the longest idle',
   async (t) => {
     const serving = await serve(t, newApp().app, patient)
     const idle = serving.client(get())
     await idle.heard(/done/)
     const silent = serving.client()
-    await until(() => serving.parked === 2, 'it to be parked')
+    await until(() => serving.parked === 2, 'the silent connection to be parked')
     await pass(1_050)
     const younger = serving.client()
-    await until(() => serving.parked === 3, 'the other, too')
+    await until(() => serving.parked === 3, 'the younger connection to be parked')
     serving.crowd()
     t.equal((await silent.outcome).result, 'closed')
     t.equal(serving.cut, 1)
@@ -396,7 +413,7 @@ t.test(
   },
 )
 
-t.test('a response that comes before the end of its request frees the slot', async (t) => {
+t.test('keep-alive: a response that precedes the end of its request frees the slot', async (t) => {
   const serving = await serve(t, newApp().app, patient, { slots: 1 })
   const client = serving.client(post(10, 'four'))
   await client.heard(/done/)
@@ -406,12 +423,15 @@ t.test('a response that comes before the end of its request frees the slot', asy
   await client.heard(/done.*done$/s)
 })
 
-t.test('if it is the last it is not cut off by what still comes', async (t) => {
-  const serving = await serve(t, newApp().app, patient)
-  serving.shouldEnd = true
-  const client = serving.client(post(10, 'four'))
-  await client.heard(/done/)
-  t.match(await client.answered, closes)
-  client.say('andsix')
-  t.equal((await client.outcome).result, 'ok')
-})
+t.test(
+  'keep-alive: an early last response is not cut off by the rest of the request body',
+  async (t) => {
+    const serving = await serve(t, newApp().app, patient)
+    serving.shouldEnd = true
+    const client = serving.client(post(10, 'four'))
+    await client.heard(/done/)
+    t.match(await client.answered, closes)
+    client.say('andsix')
+    t.equal((await client.outcome).result, 'ok')
+  },
+)

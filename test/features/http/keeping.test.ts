@@ -1,10 +1,16 @@
-/** How many idle connections a kid keeps for proxies: the rule by itself, and four kids behind simulated proxies. */
+/**
+ * How many idle proxy connections a kid keeps: the policy alone, and four kids behind simulated
+ * proxies.
+ */
 
 import t from 'tap'
 import { endsWith, newKeeping } from '../../../src/features/http/keeping.js'
 import { latencyOf } from './proxies.js'
 
-/** Requests of one kid, of which those have waited whose number can be divided by `every`. Returns how many connections end. */
+/**
+ * Simulates 100 requests in one kid, of which each `every`-th has waited. Returns how many
+ * connections it closes.
+ */
 function ends(
   keeping = newKeeping(0),
   { every = Number.POSITIVE_INFINITY, from = 0, idle = 5, kids = 4 },
@@ -18,7 +24,7 @@ function ends(
 }
 
 t.test(
-  'connections are kept if no request waits, or hardly any, or if there is one kid',
+  'keep-alive policy: keeps all connections if requests rarely wait, or if there is one kid',
   async (t) => {
     t.equal(ends(newKeeping(0), {}), 0)
     t.equal(ends(newKeeping(-5_000), { every: 90 }), 0)
@@ -27,15 +33,15 @@ t.test(
 )
 
 t.test(
-  'if requests wait, a kid keeps one idle connection, then none, and later more again',
+  'keep-alive policy: if requests wait, keeps one idle connection, then none, and later more',
   async (t) => {
     const keeping = newKeeping(-4_000)
     ends(keeping, { from: -2_100, every: 2 })
-    t.equal(keeping.most, Number.POSITIVE_INFINITY, 'not while it is cold')
+    t.equal(keeping.most, Number.POSITIVE_INFINITY, 'no limit while the kid is warming up')
     ends(keeping, { from: 1_000, every: 20 })
     t.equal(keeping.most, 1)
-    t.equal(ends(keeping, { from: 3_000, idle: 0 }), 0, 'the only one is kept')
-    t.ok(ends(keeping, { from: 5_000 }) > 50, 'others end')
+    t.equal(ends(keeping, { from: 3_000, idle: 0 }), 0, 'the only idle connection is kept')
+    t.ok(ends(keeping, { from: 5_000 }) > 50, 'the others are closed')
     ends(keeping, { from: 7_000, every: 20 })
     t.equal(keeping.most, 0)
     t.ok(ends(keeping, { from: 9_000, idle: 0 }) > 50, 'not even one is kept')
@@ -50,7 +56,7 @@ t.test(
   },
 )
 
-t.test('a kid that is busy with quick requests keeps more at once', async (t) => {
+t.test('keep-alive policy: a kid with many fast requests raises its limit quickly', async (t) => {
   const keeping = newKeeping(0)
   keeping.most = 0
   for (let i = 1; i <= 6_000; i++) {
@@ -59,27 +65,33 @@ t.test('a kid that is busy with quick requests keeps more at once', async (t) =>
   t.equal(keeping.most, 32)
 })
 
-t.test('the proxy does not run out of ports', async (t) => {
-  const keeping = newKeeping(0)
-  keeping.most = 0
-  let ended = 0
-  for (let now = 0; now < 10_000; now += 0.1) {
-    keeping.changedAt = now
-    keeping.calm = 0
-    if (endsWith(keeping, { now, hasWaited: false, idle: () => 9, kids: 8 })) ended++
-  }
-  t.ok(ended > 500 && ended <= 551, `one of eight kids has ended ${ended} in 10 s`)
-})
+t.test(
+  'keep-alive policy: closes few enough connections that the proxy keeps its ports',
+  async (t) => {
+    const keeping = newKeeping(0)
+    keeping.most = 0
+    let ended = 0
+    for (let now = 0; now < 10_000; now += 0.1) {
+      keeping.changedAt = now
+      keeping.calm = 0
+      if (endsWith(keeping, { now, hasWaited: false, idle: () => 9, kids: 8 })) ended++
+    }
+    t.ok(ended > 500 && ended <= 551, `one of eight kids has ended ${ended} in 10 s`)
+  },
+)
 
 const keepsAll = () => false
 for (const pools of [1, 4]) {
-  t.test(`quick requests overtake slow ones behind a proxy with ${pools} pools`, async (t) => {
-    const before = latencyOf({ pools, ends: keepsAll })
-    const { p50, p99, opened } = latencyOf({ pools })
-    t.comment({ before, p50, p99, opened })
-    t.ok(before.p99 > 45)
-    t.ok(p99 < 26, `p99 is ${p99} ms`)
-    t.ok(pools > 1 || p50 === before.p50, 'and with one pool the others are as quick as before')
-    t.ok(pools > 1 || opened < 0.1)
-  })
+  t.test(
+    `keep-alive policy: fast requests overtake slow ones behind a proxy with ${pools} pools`,
+    async (t) => {
+      const before = latencyOf({ pools, ends: keepsAll })
+      const { p50, p99, opened } = latencyOf({ pools })
+      t.comment({ before, p50, p99, opened })
+      t.ok(before.p99 > 45)
+      t.ok(p99 < 26, `p99 is ${p99} ms`)
+      t.ok(pools > 1 || p50 === before.p50, 'with one pool, the median is unchanged')
+      t.ok(pools > 1 || opened < 0.1)
+    },
+  )
 }

@@ -1,4 +1,4 @@
-/** What a client may take its time for, and what only the app takes its time for. */
+/** HTTP timeouts: they limit slow clients, but not a slow app. */
 
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -11,44 +11,44 @@ import { bodyOf } from '../../clients/http.js'
 import { pass, until, within } from '../../harness/processes.js'
 import { get, post, serve } from './serving.js'
 
-/** Answers when the whole request has come. */
+/** Responds once the whole request has arrived. */
 function whenComplete(request: IncomingMessage, response: ServerResponse) {
   request.resume().on('end', () => response.end('done'))
 }
 
 const timedOut = /^HTTP\/1\.1 408 Request Timeout\r\nConnection: close\r\n/
 
+t.test('headersTimeout: late headers get a 408, also on a later request', async (t) => {
+  const serving = await serve(t, whenComplete, { headersTimeout: 100 })
+  const first = serving.ask('GET / HTTP/1.1\r\nHost:')
+  const later = serving.client(get())
+  await later.heard(/done/)
+  later.say('GET / ')
+  t.match((await first).text, timedOut)
+  t.match((await later.outcome).text.split('done')[1], timedOut)
+})
+
 t.test(
-  'a head that does not come in time is answered with 408, also for a later request',
+  'requestTimeout: a late body gets a 408, or is cut off if the app has already responded',
   async (t) => {
-    const serving = await serve(t, whenComplete, { headersTimeout: 100 })
-    const first = serving.ask('GET / HTTP/1.1\r\nHost:')
-    const later = serving.client(get())
-    await later.heard(/done/)
-    later.say('GET / ')
-    t.match((await first).text, timedOut)
-    t.match((await later.outcome).text.split('done')[1], timedOut)
+    const serving = await serve(t, whenComplete, { requestTimeout: 100 })
+    t.match((await serving.ask(post(10, 'four'))).text, timedOut)
+    const hasty = await serve(t, (_: unknown, res: ServerResponse) => res.end('hasty'), {
+      requestTimeout: 100,
+    })
+    const { result, text } = await hasty.ask(post(10, 'four'))
+    t.equal(result, 'ok')
+    t.match(text, /^HTTP\/1\.1 200 .*hasty$/s)
   },
 )
 
-t.test('a body that does not come is answered with 408, and cut after the response', async (t) => {
-  const serving = await serve(t, whenComplete, { requestTimeout: 100 })
-  t.match((await serving.ask(post(10, 'four'))).text, timedOut)
-  const hasty = await serve(t, (_: unknown, res: ServerResponse) => res.end('hasty'), {
-    requestTimeout: 100,
-  })
-  const { result, text } = await hasty.ask(post(10, 'four'))
-  t.equal(result, 'ok')
-  t.match(text, /^HTTP\/1\.1 200 .*hasty$/s)
-})
-
-t.test('a slow app is not taken for a slow client', async (t) => {
+t.test('HTTP timeouts: a slow app is not mistaken for a slow client', async (t) => {
   let reads = () => {}
   const reading = new Promise<void>((resolve) => {
     reads = resolve
   })
   const app = (request: IncomingMessage, response: ServerResponse) => {
-    // It reads nothing, then all.
+    // The app reads nothing at first, then everything.
     setTimeout(() => {
       whenComplete(request, response)
       reads()
@@ -59,7 +59,8 @@ t.test('a slow app is not taken for a slow client', async (t) => {
   const whole = bodyOf(serving.port)
   const half = serving.client(post(8, 'four'))
   await reading
-  // Longer than a beat, so that it is looked at, and shorter than the limit.
+  // Longer than one check interval, so that the connection is checked, but shorter than the
+  // timeout.
   await pass(350)
   half.say('four')
   t.equal(await whole, 'done')
@@ -67,9 +68,9 @@ t.test('a slow app is not taken for a slow client', async (t) => {
 })
 
 t.test(
-  'a client that takes nothing of its response is closed; one that takes it slowly is not',
+  'sendTimeout: closes a client that reads nothing, but not one that reads slowly',
   async (t) => {
-    // More than the buffers of the kernel hold, in one piece.
+    // More than the kernel's buffers hold, in one write.
     const much = Buffer.alloc(32 * 1024 * 1024, 'x')
     const serving = await serve(t, (_: unknown, res: ServerResponse) => res.end(much), {
       sendTimeout: 400,
@@ -82,7 +83,7 @@ t.test(
     const slow = connect({
       host: '127.0.0.1',
       port: serving.port,
-      // It is given half a megabyte, and then nothing until it asks again.
+      // Reads half a megabyte, then pauses until it is resumed.
       onread: {
         buffer: Buffer.alloc(512 * 1024),
         callback: (bytes) => {
@@ -95,17 +96,17 @@ t.test(
     const closed = once(slow, 'close')
     slow.write(get('/', 'Connection: close\r\n'))
     const sip = setInterval(() => slow.resume(), 50)
-    await until(() => serving.open === 2, 'both to be there')
-    await until(() => serving.open === 1, 'one of them to be closed')
-    t.ok(taken < much.length / 2, `while the other has taken ${taken} bytes`)
+    await until(() => serving.open === 2, 'both connections to be open')
+    await until(() => serving.open === 1, 'the stuck connection to be closed')
+    t.ok(taken < much.length / 2, `the slow client has read only ${taken} bytes so far`)
     thirsty = true
-    await within(closed, 'the other to end')
+    await within(closed, 'the slow client to finish')
     clearInterval(sip)
-    t.ok(taken > much.length, 'and takes it all')
+    t.ok(taken > much.length, 'the slow client receives everything')
   },
 )
 
-t.test('limits have defaults, those of the options, and bounds', async (t) => {
+t.test("httpLimits: has the options' defaults, and validates its values", async (t) => {
   const unset = { keepAliveBuffer: undefined, given: [], leastRate }
   const standard = { ...requestLimits, ...unset, isUsual: true, drainGrace: 5_000 }
   t.strictSame(httpLimits(), standard)

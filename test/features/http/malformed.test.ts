@@ -1,4 +1,4 @@
-/** What a client may send to do harm: it is refused, its connection is closed, and the kid serves the next. */
+/** Malformed HTTP requests are rejected, their connection is closed, and the kid keeps serving. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import t from 'tap'
@@ -11,29 +11,30 @@ for (const [when, app] of Object.entries({
     request.resume().on('end', () => response.end('done')),
   'before the body': (_: IncomingMessage, response: ServerResponse) => response.end('done'),
 })) {
-  t.test(`what is malformed is refused by an app that answers ${when}`, async (t) => {
+  t.test(`malformed HTTP: is rejected with an app that responds ${when}`, async (t) => {
     const serving = await serve(t, app)
     for (const [name, [status, bytes]] of Object.entries(malformed)) {
       const { result, text } = await serving.ask(bytes)
       t.notMatch(result, 'timeout', `${name}: the connection is closed`)
       const statuses = [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, code]) => Number(code))
-      // What is wrong with a body comes too late for whoever does not wait for it: answered, then closed.
+      // An app that does not wait for the body has responded before the error is found. Then the
+      // connection just closes.
       const isBody =
         statuses[0] === 200 && when === 'before the body' && /chunk|coding|trailer/i.test(name)
       t.strictSame(statuses, status === 0 ? [] : [isBody ? 200 : status], name)
     }
-    t.equal(await bodyOf(serving.port), 'done', 'it serves on')
-    t.strictSame(serving.log, [], 'and what clients do wrong does not fill the log')
+    t.equal(await bodyOf(serving.port), 'done', 'the kid keeps serving')
+    t.strictSame(serving.log, [], 'client errors are not logged')
   })
 }
 
-t.test('half a request and then the end is refused too', async (t) => {
+t.test('malformed HTTP: half a request followed by EOF gets a 400', async (t) => {
   const serving = await serve(t, (_: IncomingMessage, res: ServerResponse) => res.end('done'))
   const client = serving.client('GET / HT')
   t.match((await client.end()).text, /^HTTP\/1\.1 400 /)
 })
 
-t.test('a client that goes away at any point is no news', async (t) => {
+t.test('HTTP: a client that disconnects at any point is not logged', async (t) => {
   const request = chunked('4\r\nfour\r\n0\r\n\r\n')
   const serving = await serve(t, (req: IncomingMessage, res: ServerResponse) => {
     res.write('begun')

@@ -1,11 +1,11 @@
-/** What a client may send over HTTP to do harm. */
+/** Malformed and oversized HTTP requests, for tests. */
 
 const megabyte = 'a'.repeat(1024 * 1024)
 const head = 'Host: a\r\n'
 const post = (headers: string, body = '') => `POST / HTTP/1.1\r\n${head}${headers}\r\n${body}`
 export const chunked = (body: string) => post('Transfer-Encoding: chunked\r\n', body)
 
-/** Each with the status of the answer; 0 is none. */
+/** Each request with its expected status; 0 means no response. */
 export const malformed: Readonly<Record<string, readonly [status: number, bytes: string]>> = {
   'Content-Length and Transfer-Encoding': [
     400,

@@ -1,4 +1,4 @@
-/** What an app has set on its own server, and which of its limits count. */
+/** Which timeouts apply when an app has set its own on its server. */
 
 import { createServer } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
@@ -10,7 +10,7 @@ import { leastRate } from '../../../src/options/request-limits.js'
 
 const never = Number.POSITIVE_INFINITY
 
-test('what an app has set on its server counts, unless an option is given', async (t) => {
+test("HTTP timeouts: the app's server settings apply unless an option overrides them", async (t) => {
   const rows: [set: object, given: HttpOptions, counts: object][] = [
     [
       {},
@@ -20,7 +20,7 @@ test('what an app has set on its server counts, unless an option is given', asyn
     [{ requestTimeout: 90_000 }, {}, { requestTimeout: 90_000, leastRate: never }],
     [{ requestTimeout: 90_000 }, { requestTimeout: 7 }, { requestTimeout: 7, leastRate: never }],
     [{ requestTimeout: 90_000 }, { requestTimeout: 0 }, { requestTimeout: never }],
-    // Fastify sets this if the app says nothing.
+    // Fastify sets this by default.
     [{ requestTimeout: 0 }, {}, { requestTimeout: 60_000, leastRate }],
     [{ headersTimeout: 30_000 }, {}, { headersTimeout: 30_000 }],
     [{ headersTimeout: 30_000 }, { headersTimeout: 7 }, { headersTimeout: 7 }],
@@ -34,14 +34,14 @@ test('what an app has set on its server counts, unless an option is given', asyn
   for (const [set, given, counts] of rows) {
     const server = createServer()
     const limits = ownLimits(httpLimits(given), server)
-    // Programs set these when their server listens.
+    // Programs often set these after their server listens.
     Object.assign(server, set)
     t.match(limits, counts, JSON.stringify([set, given]))
   }
   const { keepAliveTimeout } = ownLimits(httpLimits(), createHttp2Server() as object)
-  t.equal(keepAliveTimeout, never, 'a server of HTTP/2 has none')
+  t.equal(keepAliveTimeout, never, 'an HTTP/2 server has no keep-alive timeout')
 })
 
-test('the kernel probes a connection as the options of a server say', async (t) => {
+test("TCP keep-alive: uses the server's keepAliveInitialDelay", async (t) => {
   t.equal(tcpKeepAliveOf(createServer({ keepAlive: true, keepAliveInitialDelay: 60_000 })), 60_000)
 })

@@ -1,4 +1,4 @@
-/** How long a client may take for what it is doing, from bytes and time alone. */
+/** How long a client may take in each phase of a request, judged only by bytes and time. */
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
@@ -10,7 +10,7 @@ const given = { headersTimeout: 10_000, requestTimeout: 60_000, keepAliveTimeout
 const limits = { ...httpLimits(given), leastRate: 500 }
 const beat = 1_000
 
-/** A client whose bytes the test counts, looked at once a beat. */
+/** A fake client whose byte count the test controls. It is checked once per interval. */
 function clientOf(kind: object = {}) {
   const socket = { bytesRead: 0, ...kind }
   const request = { complete: false, readableLength: 0 }
@@ -20,9 +20,12 @@ function clientOf(kind: object = {}) {
     socket,
     request,
     progress,
-    /** After how many seconds the client is late, if `each` happens in every one of them; undefined if it never is. */
+    /**
+     * The seconds until the client times out, calling `each` every second; undefined if it never
+     * does.
+     */
     lateAfter(each = () => {}): number | undefined {
-      // Whole milliseconds, so that sums are exact.
+      // Use whole milliseconds, so that sums are exact.
       now ||= Math.ceil(performance.now())
       for (let seconds = 1; seconds <= 300; seconds++) {
         each()
@@ -34,32 +37,44 @@ function clientOf(kind: object = {}) {
   }
 }
 
-test('each phase has its limit', async (t) => {
-  t.equal(clientOf().lateAfter(), undefined, 'the kid limits how long a client says nothing')
-  t.equal(clientOf({ encrypted: true }).lateAfter(), 10, 'but not after a handshake')
-  t.equal(clientOf({ bytesRead: 9 }).lateAfter(), 10, 'a head that came with the PROXY header')
+test('client timeouts: each phase has its own limit', async (t) => {
+  t.equal(
+    clientOf().lateAfter(),
+    undefined,
+    'a silent client is limited by firstByteTimeout instead',
+  )
+  t.equal(
+    clientOf({ encrypted: true }).lateAfter(),
+    10,
+    'after a TLS handshake, headersTimeout applies',
+  )
+  t.equal(clientOf({ bytesRead: 9 }).lateAfter(), 10, 'headers that arrived with the PROXY header')
   const slow = clientOf()
   t.equal(
     slow.lateAfter(() => slow.socket.bytesRead++),
     11,
-    'a head counts from the look that finds its first byte',
+    'headersTimeout starts at the check that finds the first byte',
   )
   const idle = clientOf({ bytesRead: 9 })
   idle.progress.hasCome(performance.now())
   idle.progress.awaitNext('idle', performance.now())
-  t.equal(idle.lateAfter(), 6, 'an idle connection lives until the look after keepAliveTimeout')
+  t.equal(
+    idle.lateAfter(),
+    6,
+    'an idle connection lives until the first check after keepAliveTimeout',
+  )
   idle.progress.phase = 'over'
   t.equal(idle.lateAfter(), undefined)
 })
 
-test('a proxy near by is to close an idle connection itself', async (t) => {
+test("client timeouts: a local proxy's idle connection has none, because the proxy closes it", async (t) => {
   const proxy = clientOf({ bytesRead: 9 })
   proxy.progress.isKept = true
   proxy.progress.awaitNext('idle', performance.now())
   t.equal(proxy.lateAfter(), undefined)
 })
 
-test('a body may take longer while bytes come or the app does not read', async (t) => {
+test('client timeouts: a body may take longer while bytes arrive or the app is not reading', async (t) => {
   const begun = () => {
     const client = clientOf()
     // These bytes belong to an earlier request.
@@ -75,16 +90,16 @@ test('a body may take longer while bytes come or the app does not read', async (
     steady.socket.bytesRead += bytes
   }
   t.equal(steady.lateAfter(send(500)), undefined)
-  t.equal(steady.lateAfter(send(250)), 120, 'half of the rate gives half a second each')
+  t.equal(steady.lateAfter(send(250)), 120, 'half the minimum rate earns half a second per second')
   const unread = begun()
   unread.request.readableLength = 1
   t.equal(unread.lateAfter(), undefined)
   const whole = begun()
   whole.request.complete = true
-  t.equal(whole.lateAfter(), undefined, 'what has come whole is up to the app')
+  t.equal(whole.lateAfter(), undefined, 'a complete request has no client timeout')
 })
 
-test('what a blocked process has not read is forgiven', async (t) => {
+test('client timeouts: time in which the kid was blocked does not count', async (t) => {
   const client = clientOf({ bytesRead: 9 })
   client.progress.forgive(30_000)
   t.equal(client.lateAfter(), 40)

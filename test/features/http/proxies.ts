@@ -1,21 +1,24 @@
-/** A simulation of proxies that keep their connections, in front of kids in which every tenth request blocks. */
+/** Simulates keep-alive proxies in front of kids in which every tenth request blocks. */
 
 import { type Begun, endsWith, newKeeping } from '../../../src/features/http/keeping.js'
 import { randomFrom } from '../../../src/tools/herd/statistics/random.js'
 import { Clock } from '../../../src/tools/simulate/clock.js'
 
-/** Times in milliseconds: between two requests, in the app, on the way, and more for a new connection. */
+/**
+ * In milliseconds: between requests, for a slow and a fast request, in transit, and extra for a new
+ * connection.
+ */
 const [between, blocks, quick, way, opens] = [5, 50, 0.25, 0.5, 0.7]
-/** After this time other kids have room, and a request has waited. */
+/** A request counts as having waited after this long, if another kid has been idle as long. */
 const moment = 5
 const kidCount = 4
-/** The first requests, from which the kids learn, do not count. */
+/** The fraction of requests that is discarded as warm-up. */
 const learning = 0.1
 
 interface Kid {
   readonly keeping: ReturnType<typeof newKeeping>
   readonly queue: Request[]
-  /** Its idle connections, and since when it is idle itself. */
+  /** The number of its idle connections, and since when the kid itself has been idle. */
   idle: number
   since: number
 }
@@ -27,7 +30,10 @@ interface Request {
   readonly isKept: boolean
 }
 
-/** How `requests` fare: their latency in milliseconds, and which part of them came on new connections. */
+/**
+ * Returns the latency of fast requests in milliseconds, and the fraction of requests that opened a
+ * connection.
+ */
 export function latencyOf({
   pools: poolCount,
   requests = 50_000,

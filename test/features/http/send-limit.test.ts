@@ -1,10 +1,10 @@
-/** The limit for a client that takes nothing runs only while there is something to send. */
+/** `sendTimeout` runs only while there is unsent data. */
 
 import { EventEmitter } from 'node:events'
 import { test } from 'tap'
 import { SendLimit } from '../../../src/features/http/limits/send-limit.js'
 
-test('a client that has taken all may wait for a slow app, and the timeout of an app is its own', async (t) => {
+test("sendTimeout: is off while nothing is unsent, and leaves the app's own socket timeout alone", async (t) => {
   const socket = Object.assign(new EventEmitter(), {
     ...{ writableLength: 0, timeout: 0 },
     setTimeout: (timeout: number): unknown => Object.assign(socket, { timeout }),

@@ -1,4 +1,6 @@
-/** Serves HTTP in the process of the test, over real sockets, with a kid that says what the test has it say. */
+/**
+ * Serves HTTP inside the test process over real sockets, with a fake kid that the test controls.
+ */
 
 import { pino } from 'pino'
 import type { Test } from 'tap'
@@ -14,7 +16,7 @@ import { until } from '../../harness/processes.js'
 import { type Accepting, startAccepting } from '../../kid/handler/accepting.js'
 import { newConnection } from '../../kid/kernel/book/shelf.js'
 
-/** What a test asks of the kid. */
+/** The fake kid's settings. */
 export interface ServingOptions {
   readonly slots?: number
   /** How long a request may wait for a slot. */
@@ -22,17 +24,17 @@ export interface ServingOptions {
 }
 
 export class Serving {
-  /** Whether responses are to be the last of their connections. */
+  /** Whether each response should close its connection. */
   shouldEnd = false
   readonly drain = new AbortController()
   readonly log: { level: number; msg: string; err?: Error }[] = []
-  /** How many connections are not complete, and how many were ended by a limit. */
+  /** The number of open connections, and of those that a limit has closed. */
   open = 0
   cut = 0
-  /** How many have begun to linger or have closed. */
+  /** The number of connections that are lingering or closed. */
   complete = 0
   recycled = 0
-  /** How many clients have gone with a request unanswered. */
+  /** The number of clients that disconnected with a request unanswered. */
   gone = 0
   readonly book: Book
   readonly #patience: number | undefined
@@ -47,7 +49,9 @@ export class Serving {
     this.#patience = patience
   }
 
-  /** Listens on loopback; after the test, connections are dropped and must be gone then. */
+  /**
+   * Listens on loopback. After the test, all clients disconnect and their connections must close.
+   */
   static async start(t: Test, handler: Handler, options: ServingOptions = {}): Promise<Serving> {
     const serving = new Serving(options)
     await serving.#start(t, handler)
@@ -100,7 +104,7 @@ export class Serving {
     return this.book.rules.slots - this.book.working
   }
 
-  /** Nobody waits in the backlog here, and no parent listens, so all that there is to do is to begin work. */
+  /** There is no backlog and no parent here, so the only action to perform is starting work. */
   #feed(event: Event): void {
     for (const action of step(this.book, event)) {
       if (action.type === 'look') this.#feed({ type: 'looked', anyWait: false, now: 0 })
@@ -112,7 +116,7 @@ export class Serving {
     }
   }
 
-  /** A slot as a kid's connection has one. */
+  /** Creates a slot like that of a real kid's connection. */
   #newSlot(): Slot & { over(): void } {
     const serving = this
     const connection = newConnection(1)
@@ -159,7 +163,9 @@ export class Serving {
     return slot
   }
 
-  /** For how many connections the app works, also if their clients have gone. */
+  /**
+   * The number of connections that the app is still working for, even if their clients are gone.
+   */
   get atWork(): number {
     return this.#slots.filter(({ worksOn }) => worksOn?.() === true).length
   }
@@ -168,24 +174,24 @@ export class Serving {
     return this.#accepting?.address.port as number
   }
 
-  /** The parent says that what is parked must end. */
+  /** Simulates the parent's `unpark` command. */
   unpark(): void {
     for (const listener of this.#unpark) listener()
   }
 
-  /** One connection too many is parked. */
+  /** Simulates one parked connection too many. */
   crowd(): void {
     for (const listener of this.#crowd) listener(1)
   }
 
-  /** A new connection, bounded in time. */
+  /** Opens a client connection with a timeout. */
   client(send?: string): Client {
     const client = new Client(this.port, send === undefined ? {} : { send })
     this.#clients.push(client)
     return client
   }
 
-  /** Sends all at once and reads to the end. */
+  /** Sends `send` and reads until the connection closes. */
   ask(send: string): Promise<Outcome> {
     return this.client(send).outcome
   }
@@ -201,17 +207,19 @@ export function serve(
   return Serving.start(t, http(app, options), serving)
 }
 
-/** The bytes of a request without a body, for tests that look at bytes. Others have `clients/http.ts`. */
+/**
+ * A raw request without a body, for tests that inspect bytes. Other tests use `clients/http.ts`.
+ */
 export function get(path = '/', headers = ''): string {
   return `GET ${path} HTTP/1.1\r\nHost: a\r\n${headers}\r\n`
 }
 
-/** A request with a body, or the beginning of one. */
+/** A raw POST with all or part of its body. */
 export function post(length: number, body: string): string {
   return `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${length}\r\n\r\n${body}`
 }
 
-/** How often a text is in another. */
+/** Counts the matches of `pattern` in `text`. */
 export function count(text: string, pattern: RegExp): number {
   return [...text.matchAll(new RegExp(pattern, 'g'))].length
 }

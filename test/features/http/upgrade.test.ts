@@ -1,4 +1,4 @@
-/** What becomes something else than HTTP: WebSockets, and tunnels. */
+/** Connections that switch from HTTP to another protocol: WebSockets and CONNECT tunnels. */
 
 import { createHash } from 'node:crypto'
 import { createServer, type IncomingMessage } from 'node:http'
@@ -17,7 +17,7 @@ const asks = get(
   'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n',
 )
 
-/** Shakes hands and sends back all that comes. */
+/** Completes the WebSocket handshake and echoes everything. */
 function echo(request: IncomingMessage, socket: Duplex, head: Buffer): void {
   const magic = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
   const accept = createHash('sha1').update(request.headers['sec-websocket-key'] + magic)
@@ -30,8 +30,8 @@ function echo(request: IncomingMessage, socket: Duplex, head: Buffer): void {
 
 const limits = { headersTimeout: 50, requestTimeout: 50, sendTimeout: 50, keepAliveTimeout: 50 }
 
-// First: it would be refused if this process listened already.
-t.test('a module may export upgrade, which gets the kid', async (t) => {
+// This test must run first, because prepareHttp rejects the module once this process listens.
+t.test('HTTP upgrade: a module may export `upgrade`, which receives the kid', async (t) => {
   const kids: Kid[] = []
   const upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer, kid: Kid) => {
     kids.push(kid)
@@ -52,33 +52,43 @@ t.test('a module may export upgrade, which gets the kid', async (t) => {
   t.match(serving.log, [{ msg: 'the upgrade failed; its connection is closed' }])
 })
 
-t.test("a server's own listener gets the connection, and no limit of HTTP ends it", async (t) => {
-  const server = createServer((_, res) => res.end('plain'))
-  const kids: number[] = []
-  server.on('upgrade', (request: IncomingMessage) => void kids.push(kidOf(request).number))
-  const serving = await serve(t, server.on('upgrade', echo), limits)
-  const client = serving.client(asks)
-  await client.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/)
-  await pass(200)
-  serving.unpark()
-  serving.drain.abort()
-  client.say('still here')
-  await client.heard(/still here$/)
-  t.strictSame(kids, [7])
-  t.equal((await client.end()).result, 'ok')
-  const late = await serving.ask(get())
-  t.match(late.text, /plain$/, 'other requests are answered as ever')
-})
+t.test(
+  "HTTP upgrade: the server's own listener gets the connection, and no HTTP timeout closes it",
+  async (t) => {
+    const server = createServer((_, res) => res.end('plain'))
+    const kids: number[] = []
+    server.on('upgrade', (request: IncomingMessage) => void kids.push(kidOf(request).number))
+    const serving = await serve(t, server.on('upgrade', echo), limits)
+    const client = serving.client(asks)
+    await client.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n\r\n$/)
+    await pass(200)
+    serving.unpark()
+    serving.drain.abort()
+    client.say('still here')
+    await client.heard(/still here$/)
+    t.strictSame(kids, [7])
+    t.equal((await client.end()).result, 'ok')
+    const late = await serving.ask(get())
+    t.match(late.text, /plain$/, 'other requests are served as usual')
+  },
+)
 
-t.test('a server for upgrades alone answers other requests with 404', async (t) => {
-  const serving = await serve(t, createServer().on('upgrade', echo))
-  t.match(await ask(serving.port), { status: 404 })
-})
+t.test(
+  'HTTP upgrade: a server with only an upgrade listener responds 404 to other requests',
+  async (t) => {
+    const serving = await serve(t, createServer().on('upgrade', echo))
+    t.match(await ask(serving.port), { status: 404 })
+  },
+)
 
-t.test('a listener that comes late, for tunnels too, is heeded', async (t) => {
+t.test('HTTP upgrade: a listener that is added later is used, also for CONNECT', async (t) => {
   const server = createServer((_, res) => res.end('plain'))
   const serving = await serve(t, server, limits)
-  t.match((await serving.ask(asks)).text, /plain$/, 'nobody listens for it yet')
+  t.match(
+    (await serving.ask(asks)).text,
+    /plain$/,
+    'without an upgrade listener it is a normal request',
+  )
   t.match((await serving.ask('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n')).text, '')
   server.on('connect', (_, socket: Duplex) => socket.pipe(socket))
   const client = serving.client('CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\nthrough')
@@ -87,14 +97,11 @@ t.test('a listener that comes late, for tunnels too, is heeded', async (t) => {
   await client.heard(/the tunnel$/)
 })
 
-t.test(
-  'a client that has ended its side still hears what comes, as in a server that listens',
-  async (t) => {
-    const server = createServer().on('upgrade', (_, socket: Duplex) => {
-      socket.resume().on('end', () => setImmediate(() => socket.end('last words')))
-    })
-    const serving = await serve(t, server)
-    const client = serving.client(asks)
-    t.match(await client.end(), { result: 'ok', text: 'last words' })
-  },
-)
+t.test('HTTP upgrade: a half-closed client still receives data, as under plain node', async (t) => {
+  const server = createServer().on('upgrade', (_, socket: Duplex) => {
+    socket.resume().on('end', () => setImmediate(() => socket.end('last words')))
+  })
+  const serving = await serve(t, server)
+  const client = serving.client(asks)
+  t.match(await client.end(), { result: 'ok', text: 'last words' })
+})

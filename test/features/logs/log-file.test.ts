@@ -1,4 +1,4 @@
-/** The log file: what it is not opened as, rotation, and a disk that takes nothing. */
+/** The log file: paths that are rejected, log rotation, and a full disk. */
 
 import { execFileSync } from 'node:child_process'
 import {
@@ -30,7 +30,7 @@ import { descriptorsOf, until } from '../../harness/processes.js'
 
 const isRoot = process.getuid?.() === 0
 
-test('lines are appended in order, to a file that others cannot read', async (t) => {
+test('log file: lines are appended in order, and other users cannot read it', async (t) => {
   const path = join(t.testdir(), 'l.log')
   writeFileSync(path, 'before\n')
   const file = openLogFile(path)
@@ -47,14 +47,14 @@ test('lines are appended in order, to a file that others cannot read', async (t)
   t.equal(statSync(fresh).mode & 0o007, 0)
 })
 
-test('a log that is not a plain file with one name is refused and left unchanged', async (t) => {
+test('log file: anything but a regular file with one link is rejected and left unchanged', async (t) => {
   const cwd = t.testdir({ target: 'precious', directory: {} })
   const at = (name: string) => join(cwd, name)
   symlinkSync(at('target'), at('symlink'))
   symlinkSync(at('nowhere'), at('dangling'))
   linkSync(at('target'), at('hardlink'))
   execFileSync('mkfifo', [at('fifo'), at('read')])
-  // Both ends at once, so that nobody waits for anybody.
+  // Open both ends of the FIFO, so that no open blocks.
   const reader = openSync(at('read'), constants.O_RDWR | constants.O_NONBLOCK)
   t.teardown(() => closeSync(reader))
   for (const [path, reason] of [
@@ -76,7 +76,7 @@ test('a log that is not a plain file with one name is refused and left unchanged
   t.notOk(existsSync(at('nowhere')))
 })
 
-test('a place where nothing may be written is refused', {
+test('log file: an unwritable directory is rejected', {
   skip: isRoot && 'root may write anywhere',
 }, async (t) => {
   const path = join(t.testdir({ closed: {} }), 'closed/l.log')
@@ -87,7 +87,7 @@ test('a place where nothing may be written is refused', {
   chmodSync(join(path, '..'), 0o700)
 })
 
-test('after a rotation the same path is a new file, and no line is lost', async (t) => {
+test('log file: after rotation the path is a new file, and no line is lost', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const log = openLog({ logLevel: 'info', logFile: path })
   for (let i = 0; i < 100; i++) log.logger.info(`before ${i}`)
@@ -109,7 +109,7 @@ test('after a rotation the same path is a new file, and no line is lost', async 
   t.equal(log.dropped(), 0)
 })
 
-test('with logSeverity each line says its level in words', async (t) => {
+test('logSeverity: each line has its level as a name', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const log = openLog({ logLevel: 'trace', logFile: path, logSeverity: 'on' })
   for (const level of ['trace', 'debug', 'info', 'warn', 'error', 'fatal'] as const) {
@@ -125,10 +125,10 @@ test('with logSeverity each line says its level in words', async (t) => {
       ...['fatal CRITICAL', 'error ALERT'],
     ],
   )
-  t.equal(lines.at(-1)?.split('"severity":').length, 2, 'and the line has no other')
+  t.equal(lines.at(-1)?.split('"severity":').length, 2, 'the line has only one severity')
 })
 
-test('a file that cannot be reopened is written on, and the log says why', async (t) => {
+test('log file: if reopening fails, logging continues in the old file with the reason', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const log = openLog({ logLevel: 'info', logFile: path })
   renameSync(path, `${path}.1`)
@@ -143,7 +143,7 @@ test('a file that cannot be reopened is written on, and the log says why', async
   )
 })
 
-test('many reopens leave no descriptor behind', async (t) => {
+test('log file: repeated reopening leaks no descriptor', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const file = openLogFile(path)
   const count = () => descriptorsOf().filter((each) => each.endsWith(path)).length
@@ -158,7 +158,7 @@ test('many reopens leave no descriptor behind', async (t) => {
   t.equal(readFileSync(path, 'utf8').split('\n').length, 52)
 })
 
-test('a full disk loses lines, counts them, and holds up no connection', async (t) => {
+test('log file: on a full disk, lines are dropped and counted without blocking', async (t) => {
   const file = new LogFile('/dev/full', openSync('/dev/full', 'w'))
   for (let i = 0; i < 10; i++) file.write('x\n')
   await until(() => file.dropped === 10, 'the lines to be lost')
@@ -166,24 +166,24 @@ test('a full disk loses lines, counts them, and holds up no connection', async (
   await file.close()
   t.equal(file.dropped, 11)
   file.write('z\n')
-  t.equal(file.dropped, 12, 'what comes after the end is lost too')
+  t.equal(file.dropped, 12, 'a line written after close is dropped too')
 })
 
-test('lines that nobody has time to write are dropped beyond a limit', async (t) => {
+test('log file: lines beyond the buffer limit are dropped', async (t) => {
   const path = join(t.testdir(), 'l.log')
   const file = openLogFile(path)
   const line = `${'x'.repeat(99_999)}\n`
-  // The first is being written at once; 83 fit into 8 MiB.
+  // The first line is written at once, and 83 more fit into the 8 MiB buffer.
   for (let i = 0; i < 93; i++) file.write(line)
   t.equal(file.dropped, 9)
   await file.close()
   t.equal(statSync(path).size, 84 * line.length)
 })
 
-test('when the disk has room again the log goes on, with a line that says what was lost', {
+test('log file: when the disk has room again, a line reports how many were lost', {
   skip: !isRoot && 'needs root, to mount a tiny file system',
 }, async (t) => {
-  // Not in tap's own directory, which is removed before it could be unmounted.
+  // Not in tap's directory, which is removed before it could be unmounted.
   const disk = mkdtempSync(join(tmpdir(), 'preforkd-disk-'))
   let mounted = false
   t.teardown(() => {
@@ -207,7 +207,7 @@ test('when the disk has room again the log goes on, with a line that says what w
     log.logger.info(`${i} ${text}`)
     await new Promise(setImmediate)
   }
-  // Lines that still wait would fill the disk again.
+  // Wait for buffered lines too, or they would fill the disk again.
   const written = () => readFileSync(path, 'utf8').split('\n').length - 1
   await until(() => log.dropped() + written() === 30, 'the disk to be full')
   unlinkSync(ballast)

@@ -1,4 +1,4 @@
-/** The log at its end, in a process of its own since it is that process's standard error; run with the other tests. */
+/** Closing the log. It runs in a child process, because the log is that process's stderr. */
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -7,7 +7,10 @@ import t from 'tap'
 
 const module = new URL('../../../.tap/src/features/logs/in-parent.js', import.meta.url).href
 
-/** Logs a line, closes the log, and logs another; the exit code and standard error of the process that does. */
+/**
+ * Runs a process that logs a line, closes the log, and logs another. Returns its exit code and
+ * stderr.
+ */
 function logsBeyondItsEnd(file?: string) {
   const program = `
     import { openLog } from '${module}'
@@ -20,7 +23,7 @@ function logsBeyondItsEnd(file?: string) {
   return spawnSync(process.execPath, args, { encoding: 'utf8', env: { PATH: process.env.PATH } })
 }
 
-t.test('what is logged after the end is dropped, and harms nobody', async (t) => {
+t.test('log: a line that is logged after close is dropped harmlessly', async (t) => {
   for (const file of [undefined, join(t.testdir(), 'log')]) {
     const { status, stderr } = logsBeyondItsEnd(file)
     t.equal(status, 0)

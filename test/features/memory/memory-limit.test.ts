@@ -1,4 +1,4 @@
-/** What control groups allow, read from files like those of the kernel; run with the other tests. */
+/** Memory and CPU limits of cgroups, read from fake /proc and /sys files. */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { nearestLimit } from '../../../src/features/memory/memory-limit.js'
 import { groupFolders, usableCores } from '../../../src/system/processes/control-groups.js'
 
-/** A root with these files below it. The machine has 8 GB, of which 6 are available. */
+/** Creates a fake root with these files. The machine has 8 GB, of which 6 are available. */
 function rootWith(t: Test, files: Record<string, string>): string {
   const root = t.testdir()
   const meminfo = 'MemTotal:  8000000 kB\nMemFree:  1 kB\nMemAvailable:  6000000 kB\n'
@@ -20,13 +20,17 @@ function rootWith(t: Test, files: Record<string, string>): string {
 
 const machine = { limit: 8_192_000_000, used: 2_048_000_000 }
 
-t.test('a system that tells nothing has no limit', async (t) => {
+t.test('cgroup limits: without /proc and /sys there is no limit', async (t) => {
   t.equal(nearestLimit(t.testdir()), undefined)
   t.equal(usableCores(t.testdir()), availableParallelism())
-  t.same(nearestLimit(rootWith(t, {})), machine, 'without control groups the machine counts')
+  t.same(
+    nearestLimit(rootWith(t, {})),
+    machine,
+    "without cgroups, the machine's memory is the limit",
+  )
 })
 
-t.test('version 2: files that the kernel can drop are not taken', async (t) => {
+t.test('cgroup v2: reclaimable page cache does not count as used', async (t) => {
   const root = rootWith(t, {
     'proc/self/cgroup': '0::/app',
     'sys/fs/cgroup/app/memory.max': '700000000',
@@ -38,7 +42,7 @@ t.test('version 2: files that the kernel can drop are not taken', async (t) => {
   t.same(nearestLimit(root), { limit: 700_000_000, used: 150_000_000 })
 })
 
-t.test('version 2: memory.high and the groups above count too', async (t) => {
+t.test('cgroup v2: memory.high and ancestor groups count too', async (t) => {
   const files = {
     'proc/self/cgroup': '0::/all/app',
     'sys/fs/cgroup/all/app/memory.max': '700000000',
@@ -59,7 +63,7 @@ t.test('version 2: memory.high and the groups above count too', async (t) => {
 })
 
 t.test(
-  'version 1: a container may see its own group as the root, under the path of the host',
+  "cgroup v1: a container may see its own group as the root, under the host's path",
   async (t) => {
     const root = rootWith(t, {
       'proc/self/cgroup': '5:cpu,cpuacct:/docker/1\n4:memory:/docker/1\n0::/',
@@ -75,7 +79,7 @@ t.test(
   },
 )
 
-t.test('version 1: a group without a limit has a number that no machine has', async (t) => {
+t.test('cgroup v1: the huge limit of an unlimited group is ignored', async (t) => {
   const root = rootWith(t, {
     'proc/self/cgroup': '4:memory:/',
     'sys/fs/cgroup/memory/memory.limit_in_bytes': '9223372036854771712',
@@ -86,7 +90,7 @@ t.test('version 1: a group without a limit has a number that no machine has', as
   t.equal(usableCores(root), availableParallelism())
 })
 
-t.test('the smallest quota of processor time counts, and a part of a core as one', async (t) => {
+t.test('cgroup CPU quota: the smallest one counts, rounded up to a whole CPU', async (t) => {
   const quotas = (own: string, above: string) =>
     rootWith(t, {
       'proc/self/cgroup': '0::/all/app',

@@ -1,4 +1,4 @@
-/** What the parent finds out about the memory of kids, and whose pool that limits; run with the other tests. */
+/** How the parent measures the memory of kids, and which pools memory limits. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,10 +12,10 @@ import { settingsOf } from '../../../src/parent/loop/settings.js'
 
 const skip = process.platform !== 'linux' && 'only Linux tells'
 const here = { pid: process.pid, isUp: true }
-/** No process has such a pid. */
+/** No process has this pid. */
 const hidden = { pid: 2 ** 30, isUp: true }
 
-t.test('who gives a number of kids gets that number, whatever memory there is', async (t) => {
+t.test('isLimitedByMemory: an explicit number of kids overrides the memory limit', async (t) => {
   const heeds = (options: object) => heedsMemory(parseOptions({ handler: 'h.js', ...options }))
   t.ok(heeds({}))
   t.ok(heeds({ minSpare: 2, startKids: 3 }))
@@ -23,20 +23,28 @@ t.test('who gives a number of kids gets that number, whatever memory there is', 
   t.notOk(heeds({ kids: 4 }))
 })
 
-t.test('kids that are not up count in the sum, but not in what a kid has', { skip }, async (t) => {
-  const one = memoryOf([here])
-  const two = memoryOf([here, { ...here, isUp: false }])
-  t.ok(one && one.ofKid > 10e6 && one.ofKid === one.ofKids, 'this process has its own memory')
-  t.ok(two && two.ofKids > 1.5 * two.ofKid)
-})
+t.test(
+  'measureMemory: starting kids count in the total, but not in the size per kid',
+  { skip },
+  async (t) => {
+    const one = memoryOf([here])
+    const two = memoryOf([here, { ...here, isUp: false }])
+    t.ok(one && one.ofKid > 10e6 && one.ofKid === one.ofKids, 'this process has anonymous memory')
+    t.ok(two && two.ofKids > 1.5 * two.ofKid)
+  },
+)
 
-t.test('where kids cannot be seen, memory limits nothing', { skip }, async (t) => {
+t.test("measureMemory: is undefined if the kids' processes are hidden", { skip }, async (t) => {
   t.equal(memoryOf([hidden]), undefined)
-  t.equal(memoryOf([hidden], 50e6)?.ofKid, 50e6, 'the last one has just died')
-  t.equal(memoryOf([])?.ofKid, 0, 'none is up yet')
+  t.equal(
+    memoryOf([hidden], 50e6)?.ofKid,
+    50e6,
+    'the previous size is used after the last kid died',
+  )
+  t.equal(memoryOf([])?.ofKid, 0, 'no kid is up yet')
 })
 
-t.test('memory limits a pool only if nobody has said how many kids it has', { skip }, async (t) => {
+t.test('memoryForKids: applies only if the number of kids is not set', { skip }, async (t) => {
   const options = parseOptions({ handler: 'h.js' })
   const state = newState(settingsOf(options, []))
   state.kids.set(1, { ...newKid(1, 0, 1, state.settings, 0), stage: 'up' })
@@ -48,17 +56,21 @@ t.test('memory limits a pool only if nobody has said how many kids it has', { sk
   )
 })
 
-t.test('shared memory is left out only if asked, and only above the limit', { skip }, async (t) => {
-  // It shares the pages of Node.js with this process, and ends with its input.
-  const kid = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'])
-  t.teardown(() => {
-    kid.stdin.end()
-    return once(kid, 'exit')
-  })
-  await once(kid.stdout, 'data')
-  const bytes = (ownOnly: boolean, limit: number) => bytesOfKid(kid.pid ?? 0, ownOnly, limit) ?? 0
-  const own = bytes(true, 1)
-  t.ok(own > 1e6, `${own} bytes are its own`)
-  t.ok(bytes(false, 1) > own + 10e6)
-  t.ok(bytes(true, 1e12) > own + 10e6)
-})
+t.test(
+  'measureKidMemory: excludes shared memory only on request, and only above the limit',
+  { skip },
+  async (t) => {
+    // The child shares Node's pages with this process, and exits when its stdin closes.
+    const kid = spawn(process.execPath, ['-e', 'console.log(); process.stdin.resume()'])
+    t.teardown(() => {
+      kid.stdin.end()
+      return once(kid, 'exit')
+    })
+    await once(kid.stdout, 'data')
+    const bytes = (ownOnly: boolean, limit: number) => bytesOfKid(kid.pid ?? 0, ownOnly, limit) ?? 0
+    const own = bytes(true, 1)
+    t.ok(own > 1e6, `${own} bytes are private`)
+    t.ok(bytes(false, 1) > own + 10e6)
+    t.ok(bytes(true, 1e12) > own + 10e6)
+  },
+)

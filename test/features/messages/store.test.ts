@@ -1,4 +1,4 @@
-/** The store that kids share: values, sums, expiry and limits. */
+/** The shared store: values, counters, expiry and limits. */
 
 import { Socket } from 'node:net'
 import t from 'tap'
@@ -6,12 +6,12 @@ import { Store } from '../../../src/features/messages/parent/store.js'
 import { inheritStore, leaveStore } from '../../../src/features/messages/parent/store-handover.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
 
-t.test('values are set, read, compared and deleted', async (t) => {
+t.test('Store: sets, gets, compares and deletes values', async (t) => {
   const store = new Store()
   t.equal(store.get('a'), undefined)
   store.set('a', { list: [1] })
   store.get('a').list.push(2)
-  t.strictSame(store.get('a'), { list: [1] }, 'whoever reads a value cannot change it')
+  t.strictSame(store.get('a'), { list: [1] }, 'mutating a returned value does not change the store')
   t.equal(store.compareAndSet('a', { list: [2] }, 0), false)
   t.equal(store.compareAndSet('a', new Uint8Array(1), 0), false)
   const bare = Object.assign(Object.create(null), { list: [1], left: undefined })
@@ -26,12 +26,16 @@ t.test('values are set, read, compared and deleted', async (t) => {
   t.strictSame(store.size, { entries: 0, bytes: 0 })
 })
 
-t.test('sums begin with 0, and end when they expire', async (t) => {
+t.test('Store: counters start at 0, and restart after they expire', async (t) => {
   const store = new Store()
   t.equal(store.increment('n'), 1)
   t.equal(store.increment('n', 2.5), 3.5)
   t.equal(store.increment('soon', 1, { expires: 500 }), 1)
-  t.equal(store.increment('soon', 1, { expires: 60_000 }), 2, 'it goes on with its first time')
+  t.equal(
+    store.increment('soon', 1, { expires: 60_000 }),
+    2,
+    'an increment keeps the original expiry',
+  )
   while (store.get('soon') !== undefined) await new Promise(setImmediate)
   t.equal(store.increment('soon'), 1)
   store.set('text', 'x')
@@ -39,7 +43,7 @@ t.test('sums begin with 0, and end when they expire', async (t) => {
   t.throws(() => store.increment('n', Number.NaN), /its value is not a number/)
 })
 
-t.test('a full store refuses, and loses nothing that it has', async (t) => {
+t.test('Store: a full store rejects writes and keeps its values', async (t) => {
   const store = new Store({ entries: 2, bytes: 100 })
   store.set('a', 1)
   store.set('b', 2, { expires: 1 })
@@ -55,7 +59,7 @@ t.test('a full store refuses, and loses nothing that it has', async (t) => {
   t.equal(store.get('c'), 4)
 })
 
-t.test('what is no key, no value and no question is refused', async (t) => {
+t.test('Store: invalid keys, values and operations are rejected', async (t) => {
   const store = new Store()
   t.throws(() => store.set('x'.repeat(1_025), 1), /at most 1024 characters/)
   t.throws(() => store.set('a', undefined), /serializable as JSON/)
@@ -66,7 +70,7 @@ t.test('what is no key, no value and no question is refused', async (t) => {
   t.equal(store.answer({ do: 'increment', key: 'constructor' }), 1)
 })
 
-t.test('another store gets the same values, with what is left of their time', async (t) => {
+t.test('Store: questions() copies the values with their remaining lifetime', async (t) => {
   const [old, heir] = [new Store(), new Store()]
   old.set('a\n"\u2028', { list: [null, '\\'] })
   old.set('soon', 1, { expires: 500 })
@@ -79,7 +83,7 @@ t.test('another store gets the same values, with what is left of their time', as
   t.equal([...old.questions()].length, 2)
 })
 
-t.test('an upgrade hands on what the new parent has room for, and counts the rest', async (t) => {
+t.test('store handover: the new parent takes what fits, and counts the rest', async (t) => {
   const old = new Store()
   for (const key of ['a', 'b', 'c']) old.set(key, { is: key })
   const heir = new Store({ entries: 2, bytes: 1_000 })

@@ -1,4 +1,4 @@
-/** The metrics of kids, added up: as prom-client does it for node:cluster, and never less than before. */
+/** Kid metrics are aggregated as prom-client does for node:cluster, and totals never decrease. */
 
 import { createRequire } from 'node:module'
 import t from 'tap'
@@ -8,7 +8,7 @@ import fc from '../../fast-check.js'
 
 const prom = createRequire(import.meta.url)('prom-client')
 
-/** The samples of a page by their names and labels, whatever the order. */
+/** Parses a metrics page into a map by name and sorted labels. */
 function samplesOf(page: string): Map<string, unknown> {
   const lines = page.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
   return new Map(
@@ -20,10 +20,10 @@ function samplesOf(page: string): Map<string, unknown> {
   )
 }
 
-/** What gauges have for some numbers. */
+/** Special values that gauges get in place of the numbers 1 to 3. */
 const unusual = [undefined, Number.NaN, Infinity, -Infinity]
 
-/** A registry of one kid, filled by what happened there: some label, and some number. */
+/** Creates one kid's registry from observations, each a label and a number. */
 function registryOf(happened: readonly (readonly [string, number])[]) {
   const registers = [new prom.Registry()]
   const also = { help: 'a\\b\nc', labelNames: ['z', 'a'], registers }
@@ -51,7 +51,7 @@ const kids = fc.array(fc.array(fc.tuple(text, fc.integer({ min: 0, max: 9 })), {
   maxLength: 4,
 })
 
-t.test('several kids are added up as prom-client does it for node:cluster', async (t) => {
+t.test("AggregatedMetrics: matches prom-client's aggregation for node:cluster", async (t) => {
   await fc.assert(
     fc.asyncProperty(kids, async (all) => {
       const told = await Promise.all(all.map((each) => registryOf(each).getMetricsAsJSON()))
@@ -66,7 +66,7 @@ t.test('several kids are added up as prom-client does it for node:cluster', asyn
   )
 })
 
-t.test('what kids say is checked, and has bounds', async (t) => {
+t.test('AggregatedMetrics: validates and bounds what kids report', async (t) => {
   const added = new AddedMetrics()
   const calls = { name: 'calls', help: '', type: 'counter' }
   t.throws(() => added.take(1, { calls }), TypeError)
@@ -91,13 +91,13 @@ t.test('what kids say is checked, and has bounds', async (t) => {
   added.take(1, [{ ...calls, series: series(0, 30_000) }])
   const lines = added.text().split('\n').length
   t.ok(lines > 19_000 && lines < 20_010)
-  t.comment('there is room again for what living kids have')
+  t.comment('the series of exited kids make room for those of live ones')
   added.forget(1)
   added.take(2, [{ ...calls, series: series(50_000, 1) }])
   t.match(added.text(), 'calls{n="50000"} 1\n')
 })
 
-t.test('a metric is as the youngest kid describes it that has spoken of it', async (t) => {
+t.test("AggregatedMetrics: the newest kid's definition of a metric wins", async (t) => {
   const added = new AddedMetrics()
   const say = (kid: number, type: string) =>
     added.take(kid, [{ name: 'jobs', help: '', type, series: { '': [1] } }])

@@ -1,16 +1,19 @@
-/** Overload as people are told of it: which overloads are news, which are one, and how they are summed up. */
+/** Overload episodes: which overloads are logged, which are merged, and how they are summarized. */
 
 import t from 'tap'
 import { overloadOverLine } from '../../../src/features/overload-log/overload-lines.js'
 import { type Spell, spellAfter } from '../../../src/features/overload-log/spell.js'
 import { classes } from '../../../src/protocol/duration-classes.js'
 
-/** Looks once a second at overloads, each from and to a time in seconds. Returns what is told when. */
+/**
+ * Samples the given overloads (start and end in seconds) once per second. Returns what is logged,
+ * and when.
+ */
 function toldOf(overloads: readonly (readonly [from: number, to: number])[], shedAt?: number) {
   const told: string[] = []
   let spell: Spell | undefined
   for (let at = 0; at < 60; at++) {
-    // The core reports an overload until it was over for a second.
+    // The core reports an overload until one second after its end.
     const found = overloads.find(([from, to]) => from <= at && at < to + 1)
     const reported = found && { since: 1_000 * found[0], last: 1_000 * Math.min(at, found[1]) }
     const before = spell
@@ -23,7 +26,7 @@ function toldOf(overloads: readonly (readonly [from: number, to: number])[], she
   return told
 }
 
-t.test('an overload is told if it lasts, comes back or turns clients away', async (t) => {
+t.test('overload log: an overload is logged if it lasts, recurs or sheds clients', async (t) => {
   t.strictSame(toldOf([[2, 2.5]]), [])
   t.strictSame(toldOf([[2, 5]]), ['begins at 3', 'over at 15, after 3'])
   t.strictSame(toldOf([[2, 2.5]], 3), ['begins at 3', 'over at 13, after 0.5'])
@@ -33,49 +36,55 @@ t.test('an overload is told if it lasts, comes back or turns clients away', asyn
   ] as const
   t.strictSame(toldOf(twice), ['begins at 9', 'over at 20, after 7.5'])
   const rare = [2, 14, 26, 38].map((from) => [from, from + 0.5] as const)
-  t.strictSame(toldOf(rare), [], 'not if it was quiet in between')
+  t.strictSame(toldOf(rare), [], 'short overloads with long gaps are not logged')
 })
 
-t.test('overloads in a row are one', async (t) => {
+t.test('overload log: consecutive overloads form one episode', async (t) => {
   const row = [2, 6, 10, 14, 18, 22, 26].map((from) => [from, from + 0.5] as const)
   t.strictSame(toldOf(row), ['begins at 6', 'over at 37, after 24.5'])
 })
 
-t.test('if nobody has looked for long, one ends before the next begins', async (t) => {
-  const before = { since: 0, last: 5_000, isTold: true }
-  const seen = { reported: { since: 90_000, last: 99_000 }, sheds: false }
-  t.equal(spellAfter(before, seen, 99_000), undefined)
-  t.match(spellAfter(undefined, seen, 99_000), { since: 90_000, isTold: true })
-})
+t.test(
+  'overload log: after a long gap between samples, one episode ends before the next begins',
+  async (t) => {
+    const before = { since: 0, last: 5_000, isTold: true }
+    const seen = { reported: { since: 90_000, last: 99_000 }, sheds: false }
+    t.equal(spellAfter(before, seen, 99_000), undefined)
+    t.match(spellAfter(undefined, seen, 99_000), { since: 90_000, isTold: true })
+  },
+)
 
-t.test('a spell does not get shorter if the core has last seen it before we did', async (t) => {
+t.test("overload log: an episode's end never moves backwards", async (t) => {
   const before = { since: 0, last: 5_000, isTold: true }
   const seen = { reported: { since: 0, last: 4_200 }, sheds: false }
   t.strictSame(spellAfter(before, seen, 6_000), before)
 })
 
-t.test('the end says how many waited, how long, and what kids did', async (t) => {
-  const waits = Array(classes.length + 1).fill(0)
-  waits[classes.indexOf(10)] = 500
-  waits[classes.indexOf(25)] = 98
-  waits[classes.indexOf(500)] = 1
-  waits[classes.indexOf(2_500)] = 1
-  const seen = new Map([
-    ['GET /a', 20],
-    ['GET /slow', 75],
-    ['GET /b', 5],
-  ])
-  t.strictSame(overloadOverLine({ lasted: 41_200.4, waits, seen }), [
-    'warn',
-    {
-      ...{ lasted: 41_200, waited: 100, p99: 500 },
-      doing: [
-        { text: 'GET /slow', share: 0.75 },
-        { text: 'GET /a', share: 0.2 },
-      ],
-    },
-    'overload is over, after 41200 ms: 100 waited, 99 % of them for at most 500 ms; kids spent 75 % on GET /slow, 20 % on GET /a',
-  ])
-  const [, , least] = overloadOverLine({ lasted: 7, waits: [], seen: new Map() })
-  t.equal(least, 'overload is over, after 7 ms')
-})
+t.test(
+  'overload log: the summary has the number of waits, their length, and what kids were doing',
+  async (t) => {
+    const waits = Array(classes.length + 1).fill(0)
+    waits[classes.indexOf(10)] = 500
+    waits[classes.indexOf(25)] = 98
+    waits[classes.indexOf(500)] = 1
+    waits[classes.indexOf(2_500)] = 1
+    const seen = new Map([
+      ['GET /a', 20],
+      ['GET /slow', 75],
+      ['GET /b', 5],
+    ])
+    t.strictSame(overloadOverLine({ lasted: 41_200.4, waits, seen }), [
+      'warn',
+      {
+        ...{ lasted: 41_200, waited: 100, p99: 500 },
+        doing: [
+          { text: 'GET /slow', share: 0.75 },
+          { text: 'GET /a', share: 0.2 },
+        ],
+      },
+      'overload is over, after 41200 ms: 100 waited, 99 % of them for at most 500 ms; kids spent 75 % on GET /slow, 20 % on GET /a',
+    ])
+    const [, , least] = overloadOverLine({ lasted: 7, waits: [], seen: new Map() })
+    t.equal(least, 'overload is over, after 7 ms')
+  },
+)

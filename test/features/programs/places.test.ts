@@ -1,10 +1,13 @@
-/** What a program that listens gets: its arguments in all forms that Node.js documents, and the listeners for them. */
+/**
+ * A program's listen() calls: every argument form that Node.js documents, and which listeners each
+ * call gets.
+ */
 
 import { test } from 'tap'
 import { askedOf } from '../../../src/features/programs/kid/asked.js'
 import { KidClaims, type Place } from '../../../src/features/programs/kid/places.js'
 
-test('the arguments of listen() are read as Node.js documents them', async (t) => {
+test('listen(): its arguments are parsed as Node.js documents them', async (t) => {
   const callback = () => {}
   const { signal } = new AbortController()
   const forms: readonly [unknown[], object | undefined][] = [
@@ -19,7 +22,7 @@ test('the arguments of listen() are read as Node.js documents them', async (t) =
     [[{ port: 3000, host: '::1', signal }], { port: 3000, host: '::1', signal }],
     [[{ port: undefined }], { port: 0 }],
     [[{ path: '/tmp/socket' }, callback], { path: '/tmp/socket', callback }],
-    // These are for Node.js: it opens what the program has, and has the right errors.
+    // These are left to Node.js, which opens the program's own handle or throws the right error.
     [[{ fd: 5 }], { fd: 5 }],
     [[{ _handle: {} }], undefined],
     [[{}], undefined],
@@ -44,20 +47,28 @@ const both: Place[] = [
   { number: 3, path: '/run/a' },
 ]
 
-test('a program gets the listeners of its port or path, or else the next ones', async (t) => {
+test('listen(): gets the listeners of its port or path, or else the next unclaimed ones', async (t) => {
   const numbers = (claims: KidClaims, asked: object) => {
     const claimed = claims.claim(asked)
     return claimed === 'alone' ? undefined : claimed.map(({ number }) => number)
   }
   const cases: readonly [what: string, ...steps: [object, number[] | undefined][]][] = [
     ['one server for both families', [{ port: 80 }, [0, 1]], [{ port: 81 }, [2]]],
-    ['one for each', [{ port: 80, host: '::1' }, [1]], [{ port: 80, host: '127.0.0.1' }, [0]]],
-    ['a second server for the same port has no more', [{ port: 80 }, [0, 1]], [{ port: 80 }, []]],
-    ['nor one for the same other port', [{ port: 1 }, [0, 1]], [{ port: 1, host: '::1' }, []]],
+    [
+      'one server for each family',
+      [{ port: 80, host: '::1' }, [1]],
+      [{ port: 80, host: '127.0.0.1' }, [0]],
+    ],
+    ['a second server for the same port gets none', [{ port: 80 }, [0, 1]], [{ port: 80 }, []]],
+    [
+      'a second server for the same unknown port gets none',
+      [{ port: 1 }, [0, 1]],
+      [{ port: 1, host: '::1' }, []],
+    ],
     ['other ports, in order', [{ port: 1 }, [0, 1]], [{ port: 2 }, [2]], [{ port: 0 }, [3]]],
     ['a path', [{ path: '/run/a' }, [3]], [{ path: '/b' }, [0, 1]]],
     [
-      'more than there are',
+      'more servers than listeners',
       ...[1, 2, 3].map((port): [object, number[]] => [
         { port },
         [[0, 1], [2], [3]][port - 1] ?? [],

@@ -1,4 +1,7 @@
-/** What programs find in their environment: all families of addresses, and names that no environment can hold. */
+/**
+ * The environment of per-connection programs: all address families, and names that a variable
+ * cannot hold.
+ */
 
 import t from 'tap'
 import {
@@ -12,7 +15,7 @@ const tcp = (family: 'tcp4' | 'tcp6', host: string, port: number) => ({
 })
 const unix = (path: string) => ({ family: 'unix' as const, host: '', port: 0, path })
 
-t.test('TCP has the addresses and ports of both ends', async (t) => {
+t.test('connectionEnvironment: TCP has the addresses and ports of both ends', async (t) => {
   const [local, remote] = [tcp('tcp4', '10.0.0.1', 80), tcp('tcp4', '10.0.0.2', 5000)]
   const four = { local, remote, credentials: undefined }
   t.strictSame(connectionEnvironment(four), {
@@ -25,29 +28,35 @@ t.test('TCP has the addresses and ports of both ends', async (t) => {
   t.equal(nameClient(six), '[2001:db8::1]:1')
 })
 
-t.test('an IPv4 client of a listener for both families is one of IPv4', async (t) => {
-  const [local, remote] = [tcp('tcp6', '::ffff:10.0.0.1', 80), tcp('tcp6', '::ffff:10.0.0.2', 5)]
-  const ends = { local, remote, credentials: undefined }
-  t.match(connectionEnvironment(ends), { TCPREMOTEIP: '10.0.0.2', TCPLOCALIP: '10.0.0.1' })
-  t.equal(nameClient(ends), '10.0.0.2:5')
-})
+t.test(
+  'connectionEnvironment: an IPv4 client of a dual-stack listener gets IPv4 addresses',
+  async (t) => {
+    const [local, remote] = [tcp('tcp6', '::ffff:10.0.0.1', 80), tcp('tcp6', '::ffff:10.0.0.2', 5)]
+    const ends = { local, remote, credentials: undefined }
+    t.match(connectionEnvironment(ends), { TCPREMOTEIP: '10.0.0.2', TCPLOCALIP: '10.0.0.1' })
+    t.equal(nameClient(ends), '10.0.0.2:5')
+  },
+)
 
-t.test('a Unix socket has its path and what is known of the client', async (t) => {
-  const bare = { local: unix('/s'), remote: unix(''), credentials: undefined }
-  t.strictSame(connectionEnvironment(bare), { PROTO: 'UNIX', UNIXLOCALPATH: '/s' })
-  t.equal(nameClient(bare), 'a client of /s')
-  const known = {
-    ...{ local: unix('\0abstract\0name'), remote: unix('/of/the/client') },
-    credentials: { pid: 0, uid: 7, gid: 8 },
-  }
-  t.strictSame(connectionEnvironment(known), {
-    ...{ PROTO: 'UNIX', UNIXLOCALPATH: '@abstract@name', UNIXREMOTEPATH: '/of/the/client' },
-    ...{ UNIXREMOTEEUID: '7', UNIXREMOTEEGID: '8' },
-  })
-  t.equal(nameClient(known), 'a client of @abstract@name (uid 7)')
-})
+t.test(
+  "connectionEnvironment: a Unix socket has its path and the client's credentials",
+  async (t) => {
+    const bare = { local: unix('/s'), remote: unix(''), credentials: undefined }
+    t.strictSame(connectionEnvironment(bare), { PROTO: 'UNIX', UNIXLOCALPATH: '/s' })
+    t.equal(nameClient(bare), 'a client of /s')
+    const known = {
+      ...{ local: unix('\0abstract\0name'), remote: unix('/of/the/client') },
+      credentials: { pid: 0, uid: 7, gid: 8 },
+    }
+    t.strictSame(connectionEnvironment(known), {
+      ...{ PROTO: 'UNIX', UNIXLOCALPATH: '@abstract@name', UNIXREMOTEPATH: '/of/the/client' },
+      ...{ UNIXREMOTEEUID: '7', UNIXREMOTEEGID: '8' },
+    })
+    t.equal(nameClient(known), 'a client of @abstract@name (uid 7)')
+  },
+)
 
-t.test('what is not of this connection, or between parent and kid, is left out', async (t) => {
+t.test("commonEnvironment: removes stale connection variables and preforkd's own", async (t) => {
   const kept = { PATH: '/bin', TCPDUMP: 'x', UNIX: 'x', PROTOCOL: 'x', MY_PREFORKD_: 'x' }
   const left = {
     ...{ PREFORKD_HANDLER: 'x', LISTEN_PID: '1', LISTEN_FDS: '1', PROTO: 'TCP' },

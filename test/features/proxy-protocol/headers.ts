@@ -1,4 +1,7 @@
-/** PROXY headers for tests: good ones with what they say, bad ones with what is wrong, and the making of version 2. */
+/**
+ * PROXY protocol headers for tests: valid ones with their parsed result, invalid ones with their
+ * error, and builders for version 2.
+ */
 
 import { crc32c } from '../../../src/features/proxy-protocol/crc32c.js'
 import type { Proxied } from '../../../src/features/proxy-protocol/header.js'
@@ -15,7 +18,7 @@ function tcp(family: 'IPv4' | 'IPv6', ...ends: [string, number, string, number])
 const four = tcp('IPv4', '192.168.0.1', 56324, '192.168.0.11', 443)
 const six = tcp('IPv6', '2001:db8::1', 1, '::2', 65535)
 
-/** Source and destination of `four`, as version 2 has them. */
+/** The source and destination of `ipv4`, encoded for version 2. */
 export const fourBytes = [192, 168, 0, 1, 192, 168, 0, 11, 0xdc, 0x04, 0x01, 0xbb]
 const sixBytes = [
   ...[0x20, 0x01, 0x0d, 0xb8, ...zeros(11), 1],
@@ -27,7 +30,7 @@ export function zeros(count: number): number[] {
   return Array.from({ length: count }, () => 0)
 }
 
-/** A header of version 2; `length` is what it says of itself, where that is not the truth. */
+/** Builds a version 2 header. `length` overrides its length field. */
 export function version2(
   command: number,
   family: number,
@@ -38,12 +41,15 @@ export function version2(
   return Buffer.from([...signature, command, family, length >> 8, length & 0xff, ...rest])
 }
 
-/** One of the extras after the addresses. */
+/** Builds a TLV, which follows the addresses. */
 export function extra(type: number, value: readonly number[], length = value.length): number[] {
   return [type, length >> 8, length & 0xff, ...value]
 }
 
-/** TCP over IPv4 with its checksum, which stands between two other extras; `flip` spoils one bit of a byte of it. */
+/**
+ * A TCP/IPv4 header with a CRC32C TLV between two others. `flip` is the index of a byte in which to
+ * flip one bit.
+ */
 export function withChecksum(flip?: number): Buffer {
   const before = [...fourBytes, ...extra(0x04, [1, 2, 3])]
   const bytes = version2(0x21, 0x11, [...before, ...extra(0x03, zeros(4)), ...extra(0xe0, [])])
@@ -78,25 +84,25 @@ export const good: readonly (readonly [string, Buffer, Proxied])[] = [
   ],
   ['UNKNOWN', text('PROXY UNKNOWN\r\n'), unknown],
   [
-    'UNKNOWN with what is ignored',
+    'UNKNOWN with ignored trailing text',
     text('PROXY UNKNOWN any \r thing \n \0 at\xff all\r\n'),
     unknown,
   ],
-  ['the longest', text(`PROXY UNKNOWN ${'x'.repeat(91)}\r\n`), unknown],
+  ['the longest version 1 line', text(`PROXY UNKNOWN ${'x'.repeat(91)}\r\n`), unknown],
   ['version 2 of TCP over IPv4', version2(0x21, 0x11, fourBytes), four],
   ['version 2 of TCP over IPv6', version2(0x21, 0x21, sixBytes), six],
   ['version 2 of a Unix socket', version2(0x21, 0x31, zeros(216)), unix],
-  ['of datagrams', version2(0x21, 0x12, fourBytes), unknown],
-  ['of datagrams over IPv6', version2(0x21, 0x22, sixBytes), unknown],
-  ['of Unix datagrams', version2(0x21, 0x32, zeros(216)), unknown],
-  ['of no transport', version2(0x21, 0x10, fourBytes), unknown],
-  ['of no family', version2(0x21, 0x00), unknown],
-  ['of no family, with something', version2(0x21, 0x00, [1, 2]), unknown],
+  ['version 2 of UDP over IPv4', version2(0x21, 0x12, fourBytes), unknown],
+  ['version 2 of UDP over IPv6', version2(0x21, 0x22, sixBytes), unknown],
+  ['version 2 of Unix datagrams', version2(0x21, 0x32, zeros(216)), unknown],
+  ['version 2 without a transport', version2(0x21, 0x10, fourBytes), unknown],
+  ['version 2 without a family', version2(0x21, 0x00), unknown],
+  ['version 2 without a family, with a payload', version2(0x21, 0x00, [1, 2]), unknown],
   ['LOCAL', version2(0x20, 0x00), unknown],
   ['LOCAL with addresses', version2(0x20, 0x11, fourBytes), unknown],
-  ['LOCAL of a family that nobody knows', version2(0x20, 0xff, [1]), unknown],
-  ['an extra', version2(0x21, 0x11, [...fourBytes, ...extra(0x02, [97, 98])]), four],
-  ['empty extras', version2(0x21, 0x11, [...fourBytes, ...extra(4, []), ...extra(4, [])]), four],
+  ['LOCAL with an unknown family', version2(0x20, 0xff, [1]), unknown],
+  ['a TLV', version2(0x21, 0x11, [...fourBytes, ...extra(0x02, [97, 98])]), four],
+  ['empty TLVs', version2(0x21, 0x11, [...fourBytes, ...extra(4, []), ...extra(4, [])]), four],
   ['the longest of version 2', version2(0x21, 0x11, longest()), four],
   ['a checksum', withChecksum(), four],
 ]
@@ -165,7 +171,7 @@ export const bad: readonly (readonly [string, Buffer, RegExp])[] = [
     /^an invalid port for the dest/,
   ],
   [
-    'a zero before',
+    'a port with a leading zero',
     text('PROXY TCP4 1.1.1.1 2.2.2.2 080 2\r\n'),
     /^an invalid port for the source/,
   ],
@@ -181,11 +187,15 @@ export const bad: readonly (readonly [string, Buffer, RegExp])[] = [
   ['a byte too few', version2(0x21, 0x11, fourBytes, 11), /^too short for its addresses/],
   ['no addresses', version2(0x21, 0x21), /^too short for its addresses/],
   ['half a Unix address', version2(0x21, 0x31, zeros(215)), /^too short for its addresses/],
-  ['more than is taken', version2(0x21, 0x11, fourBytes, 4081), /^4097 bytes, more than 4096/],
-  ['LOCAL beyond that', version2(0x20, 0x00, [], 65535), /^65551 bytes, more than 4096/],
-  ['two strays', version2(0x21, 0x11, [...fourBytes, 4, 0]), /^a truncated TLV/],
   [
-    'an extra too long',
+    'a header above the size limit',
+    version2(0x21, 0x11, fourBytes, 4081),
+    /^4097 bytes, more than 4096/,
+  ],
+  ['LOCAL above the size limit', version2(0x20, 0x00, [], 65535), /^65551 bytes, more than 4096/],
+  ['two stray bytes', version2(0x21, 0x11, [...fourBytes, 4, 0]), /^a truncated TLV/],
+  [
+    'a TLV that is too long',
     version2(0x21, 0x11, [...fourBytes, ...extra(4, [1], 2)]),
     /^a TLV longer than the header/,
   ],
@@ -199,7 +209,7 @@ export const bad: readonly (readonly [string, Buffer, RegExp])[] = [
     version2(0x21, 0x11, [...fourBytes, ...extra(3, zeros(4)), ...extra(3, zeros(4))]),
     /^two checksums/,
   ],
-  ['an address that the checksum is not of', withChecksum(16), /^a wrong checksum/],
-  ['an extra that it is not of', withChecksum(31), /^a wrong checksum/],
-  ['a checksum of something else', withChecksum(37), /^a wrong checksum/],
+  ['an address that does not match the checksum', withChecksum(16), /^a wrong checksum/],
+  ['a TLV that does not match the checksum', withChecksum(31), /^a wrong checksum/],
+  ['a corrupted checksum', withChecksum(37), /^a wrong checksum/],
 ]

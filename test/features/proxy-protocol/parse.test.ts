@@ -1,4 +1,6 @@
-/** The PROXY header's parser: what it takes, what it refuses and when, however the bytes are cut, and whatever they are. */
+/**
+ * The PROXY header parser: what it accepts, what it rejects and when, for any split of any bytes.
+ */
 
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
@@ -9,7 +11,7 @@ import fc from '../../fast-check.js'
 import { bad, good, withChecksum } from './headers.js'
 
 t.test(
-  'a good header says who speaks with whom at its last byte, and what follows is not looked at',
+  'PROXY header: a valid one is parsed at its last byte, and later bytes are ignored',
   async () => {
     for (const [name, bytes, proxied] of good) {
       for (let length = 0; length < bytes.length; length++) {
@@ -27,22 +29,25 @@ t.test(
   },
 )
 
-t.test('bad headers are refused, and once refused they stay so', async (t) => {
-  for (const [name, bytes, why] of bad) {
-    const parsed = parseProxyHeader(bytes)
-    t.match(parsed, { error: why }, name)
-    let refused = false
-    for (let length = 0; length <= bytes.length; length++) {
-      const now = typeof parseProxyHeader(bytes.subarray(0, length)) === 'object'
-      assert.ok(now || !refused, `${name}: ${length} bytes are good again`)
-      refused = now
+t.test(
+  'PROXY header: an invalid one is rejected, and more bytes never make it valid',
+  async (t) => {
+    for (const [name, bytes, why] of bad) {
+      const parsed = parseProxyHeader(bytes)
+      t.match(parsed, { error: why }, name)
+      let refused = false
+      for (let length = 0; length <= bytes.length; length++) {
+        const now = typeof parseProxyHeader(bytes.subarray(0, length)) === 'object'
+        assert.ok(now || !refused, `${name}: ${length} bytes are good again`)
+        refused = now
+      }
+      assert.ok(refused, name)
     }
-    assert.ok(refused, name)
-  }
-})
+  },
+)
 
 t.test(
-  'what cannot be a header is told at its first byte, and a bare end of line at once',
+  'PROXY header: an impossible first byte and an early end of line are rejected at once',
   async (t) => {
     for (const byte of Array.from({ length: 256 }, (_, byte) => byte)) {
       const parsed = parseProxyHeader(Buffer.from([byte]))
@@ -53,23 +58,26 @@ t.test(
   },
 )
 
-t.test('every byte of a header with a checksum is under it', async (t) => {
+t.test('PROXY header: the checksum covers every byte', async (t) => {
   const { length } = withChecksum()
   const checksum = withChecksum().indexOf(Buffer.from([3, 0, 4]))
   for (let at = 0; at < length; at++) {
     const parsed = parseProxyHeader(withChecksum(at))
-    // LOCAL and no transport, which these two become, have nothing that would be believed.
+    // These two flips yield LOCAL and "no transport", which carry no address that would be trusted.
     if (at === 12 || at === 13) t.match(parsed, { proxied: { kind: 'unknown' } })
-    // With another type it is no checksum, and to have none is the sender's right.
+    // With another type the TLV is not a checksum, and the checksum is optional.
     else if (at === checksum) t.match(parsed, { proxied: { kind: 'tcp' } })
-    // A length made longer waits for more.
+    // A larger length makes the parser wait for more bytes.
     else if (parsed !== 'more') assert.ok('error' in parsed, `byte ${at}`)
   }
   t.equal(crc32c(Buffer.from('123456789')), 0xe3069283, "the check value of CRC-32C's definition")
   t.equal(crc32c(new Uint8Array(32)), 0x8a9136aa)
 })
 
-/** Bytes that come far: bits of good and bad headers, put together, with some bytes changed. */
+/**
+ * Almost valid input: valid and invalid headers, concatenated, truncated, and with a few bytes
+ * changed.
+ */
 const likely = fc
   .tuple(
     fc.array(fc.constantFrom(...[...good, ...bad].map(([, bytes]) => bytes)), {
@@ -86,7 +94,7 @@ const likely = fc
   })
 
 t.test(
-  'whatever the bytes are, no header is longer than they, and fewer never say otherwise',
+  'PROXY header: for any bytes, the length is within the input and a prefix never disagrees',
   async () => {
     const numRuns = Number(process.env.RUNS ?? 100_000)
     const check = (given: Uint8Array, cut: number) => {

@@ -1,4 +1,7 @@
-/** Taking the PROXY header off real sockets: what whoever comes after it sees, and what closes the connection. */
+/**
+ * Reading the PROXY header from real sockets: what the next reader sees, and what closes the
+ * connection.
+ */
 
 import { once } from 'node:events'
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http'
@@ -20,7 +23,10 @@ interface Options {
   readonly path?: string
 }
 
-/** A server that takes the header off and leaves the rest to `after`; returns what makes a connection to it. */
+/**
+ * Starts a server that strips the header and passes the socket to `after`. Returns a function that
+ * connects to it.
+ */
 async function serve(t: Test, after: (socket: Socket) => void, options: Options = {}) {
   const { trusted = ['loopback'], timeout, path } = options
   let arrived: Socket | undefined
@@ -38,7 +44,9 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
     server.close()
     await within(once(server, 'close'), 'the server to close')
   })
-  /** Sends the pieces one by one, each when those before it have been read, and then, unless it stays, the end. */
+  /**
+   * Sends each piece after the previous one was read, then ends, resets or keeps the connection.
+   */
   return async (pieces: readonly Uint8Array[], end: 'end' | 'stay' | 'reset' = 'end') => {
     const client =
       path === undefined ? connect((server.address() as AddressInfo).port) : connect({ path })
@@ -70,7 +78,7 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
   }
 }
 
-/** Every way to cut bytes in two, and the way of one by one. */
+/** The bytes whole, split in two at every position, and byte by byte. */
 function cuts(bytes: Buffer): Buffer[][] {
   const all = [...bytes].map((byte) => Buffer.from([byte]))
   const two = all.slice(1).map((_, at) => [bytes.subarray(0, at + 1), bytes.subarray(at + 1)])
@@ -84,34 +92,39 @@ function addresses(socket: Socket): unknown[] {
 
 const proxied = ['IPv4', '192.168.0.1', 56324, 'IPv4', '192.168.0.11', 443]
 
-t.test('an HTTP server sees its requests, however the bytes are cut', async (t) => {
-  const seen: string[] = []
-  const http = createHttpServer(async (request: IncomingMessage, response) => {
-    let body = ''
-    for await (const chunk of request) body += chunk
-    seen.push(`${request.url} ${body} ${request.socket.remoteAddress}:${request.socket.remotePort}`)
-    response.end(`${request.url};`)
-  })
-  const ask = await serve(t, (socket) => http.emit('connection', socket))
-  const requests =
-    'POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello' +
-    'GET /b HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n'
-  for (const header of [line, withChecksum()]) {
-    for (const pieces of cuts(Buffer.concat([header, Buffer.from(requests)]))) {
-      const { text, outcome } = await ask(pieces)
-      const where = `cut at ${pieces[0]?.length}`
-      if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${where}: ${outcome}, ${text}`)
-      // Both may be at work at once.
-      const requested = seen.splice(0).sort().join()
-      if (requested !== '/a hello 192.168.0.1:56324,/b  192.168.0.1:56324') {
-        t.fail(`${where}: ${requested}`)
+t.test(
+  'PROXY protocol: an HTTP server sees its requests, however the bytes are split',
+  async (t) => {
+    const seen: string[] = []
+    const http = createHttpServer(async (request: IncomingMessage, response) => {
+      let body = ''
+      for await (const chunk of request) body += chunk
+      seen.push(
+        `${request.url} ${body} ${request.socket.remoteAddress}:${request.socket.remotePort}`,
+      )
+      response.end(`${request.url};`)
+    })
+    const ask = await serve(t, (socket) => http.emit('connection', socket))
+    const requests =
+      'POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello' +
+      'GET /b HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n'
+    for (const header of [line, withChecksum()]) {
+      for (const pieces of cuts(Buffer.concat([header, Buffer.from(requests)]))) {
+        const { text, outcome } = await ask(pieces)
+        const where = `cut at ${pieces[0]?.length}`
+        if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${where}: ${outcome}, ${text}`)
+        // Both requests may be in progress at once.
+        const requested = seen.splice(0).sort().join()
+        if (requested !== '/a hello 192.168.0.1:56324,/b  192.168.0.1:56324') {
+          t.fail(`${where}: ${requested}`)
+        }
       }
     }
-  }
-  t.pass()
-})
+    t.pass()
+  },
+)
 
-/** Ways to read a socket to its end. */
+/** Different ways to read a socket to its end. */
 const readers: Record<string, (socket: Socket, end: (text: string) => void) => unknown> = {
   data(socket, end) {
     let text = ''
@@ -138,33 +151,39 @@ const readers: Record<string, (socket: Socket, end: (text: string) => void) => u
 }
 
 for (const [name, read] of Object.entries(readers)) {
-  t.test(`a handler that reads by ${name} sees all that follows and the end`, async (t) => {
-    const ask = await serve(t, (socket) => {
-      // An end of ours after theirs would be too late.
-      socket.allowHalfOpen = true
-      read(socket, (text) => socket.end(text))
-    })
-    const before = (rest: string) => Buffer.concat([line, Buffer.from(rest)])
-    // Of a large rest only the beginning is read with the header.
-    for (const pieces of [...cuts(before('hello')), [line], [before('x'.repeat(3_000_000))]]) {
-      const { text, socket } = await ask(pieces)
-      const expected = Buffer.concat(pieces).toString('latin1', line.length)
-      if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
-      if (`${addresses(socket)}` !== `${proxied}`) t.fail(`${addresses(socket)}`)
-      if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
-    }
-    t.pass()
-  })
+  t.test(
+    `PROXY protocol: a handler that reads by ${name} sees the whole payload and EOF`,
+    async (t) => {
+      const ask = await serve(t, (socket) => {
+        // Without this, the socket would end its side before the echo is written.
+        socket.allowHalfOpen = true
+        read(socket, (text) => socket.end(text))
+      })
+      const before = (rest: string) => Buffer.concat([line, Buffer.from(rest)])
+      // With a large payload, only its beginning is read together with the header.
+      for (const pieces of [...cuts(before('hello')), [line], [before('x'.repeat(3_000_000))]]) {
+        const { text, socket } = await ask(pieces)
+        const expected = Buffer.concat(pieces).toString('latin1', line.length)
+        if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
+        if (`${addresses(socket)}` !== `${proxied}`) t.fail(`${addresses(socket)}`)
+        if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
+      }
+      t.pass()
+    },
+  )
 }
 
-t.test('a handler that only speaks is heard by a client that says nothing', async (t) => {
-  const ask = await serve(t, (socket) => socket.end('hello'))
-  t.equal((await ask([line])).text, 'hello')
-  t.equal((await ask([line], 'stay')).text, 'hello')
-})
+t.test(
+  'PROXY protocol: a handler can write first to a client that sends only the header',
+  async (t) => {
+    const ask = await serve(t, (socket) => socket.end('hello'))
+    t.equal((await ask([line])).text, 'hello')
+    t.equal((await ask([line], 'stay')).text, 'hello')
+  },
+)
 
 t.test(
-  'the socket tells the addresses of the header, or the real ones where it has none',
+  "PROXY protocol: the socket reports the header's addresses, or the real ones if it has none",
   async (t) => {
     const ask = await serve(t, (socket) => socket.end())
     t.strictSame(addresses((await ask([version2(0x21, 0x11, fourBytes)])).socket), proxied)
@@ -182,31 +201,34 @@ t.test(
   },
 )
 
-t.test('what is no header closes the connection before anybody else sees it', async (t) => {
-  const ask = await serve(t, (socket) => t.fail(`seen: ${socket.read()}`), { timeout: 200 })
-  const closed = 'the connection of 127.0.0.1 was closed: '
-  const garbage = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
-  t.equal(
-    garbage.outcome,
-    `${closed}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
-  )
-  t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
-  const late = `${closed}its PROXY header was not complete within 200 ms`
-  t.equal((await ask([], 'stay')).outcome, late)
-  t.equal((await ask([line.subarray(0, -1)], 'stay')).outcome, late)
-  const ended = `${closed}it closed before sending a complete PROXY header`
-  t.equal((await ask([line.subarray(0, -1)])).outcome, ended)
-  t.equal((await ask([line.subarray(0, -1)], 'reset')).outcome, ended)
-})
+t.test(
+  'PROXY protocol: an invalid or late header closes the connection before the handler sees it',
+  async (t) => {
+    const ask = await serve(t, (socket) => t.fail(`seen: ${socket.read()}`), { timeout: 200 })
+    const closed = 'the connection of 127.0.0.1 was closed: '
+    const garbage = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
+    t.equal(
+      garbage.outcome,
+      `${closed}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
+    )
+    t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
+    const late = `${closed}its PROXY header was not complete within 200 ms`
+    t.equal((await ask([], 'stay')).outcome, late)
+    t.equal((await ask([line.subarray(0, -1)], 'stay')).outcome, late)
+    const ended = `${closed}it closed before sending a complete PROXY header`
+    t.equal((await ask([line.subarray(0, -1)])).outcome, ended)
+    t.equal((await ask([line.subarray(0, -1)], 'reset')).outcome, ended)
+  },
+)
 
-t.test('who is not trusted is closed without a word being read', async (t) => {
+t.test('PROXY protocol: an untrusted peer is closed without being read', async (t) => {
   const untrusted = await serve(t, () => t.fail('believed'), { trusted: ['10.0.0.0/8', 'unix'] })
   const { outcome, socket } = await untrusted([line], 'stay')
   t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not in trustedProxies')
   t.equal(socket.destroyed, true)
 })
 
-t.test('the peers of a Unix socket are trusted where unix or loopback is', async (t) => {
+t.test('PROXY protocol: Unix socket peers are trusted if unix or loopback is', async (t) => {
   const path = socketPath(t)
   const trusting = await serve(t, (socket) => socket.end(`${socket.remoteAddress}`), { path })
   t.equal((await trusting([line])).text, '192.168.0.1')

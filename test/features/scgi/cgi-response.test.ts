@@ -1,4 +1,7 @@
-/** Responses that are returned: how they are written, what of them is refused, and what becomes of their streams. */
+/**
+ * Responses that an SCGI handler returns: their formatting, their validation, and the cleanup of
+ * their streams.
+ */
 
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
@@ -13,14 +16,14 @@ import { Serving } from './serving.js'
 
 const failed = 'Status: 500 Internal Server Error\r\n'
 
-/** What a client gets of a response; and the log. */
+/** Serves one request with `respond`, and returns the client's text and the log. */
 async function give(t: Test, respond: CgiLike) {
   const serving = await Serving.start(t, scgi(produceCgiLike(respond)))
   const { text } = await serving.ask(request('body', { REQUEST_URI: '/a' }))
   return { text, log: serving.log }
 }
 
-t.test('status and headers become lines', async (t) => {
+t.test('formatCgiHeader: formats the status and headers as lines', async (t) => {
   t.equal(formatCgiHeader(200, {}), 'Status: 200 OK\r\n\r\n')
   t.equal(formatCgiHeader(299, {}), 'Status: 299 Unknown\r\n\r\n')
   t.equal(formatCgiHeader('404 Nowhere', {}), 'Status: 404 Nowhere\r\n\r\n')
@@ -44,8 +47,8 @@ t.test('status and headers become lines', async (t) => {
   )
 })
 
-t.test('no name, value or status adds a line', async (t) => {
-  // The last two would be a line feed and a NUL in latin1.
+t.test('formatCgiHeader: no name, value or status can inject a line', async (t) => {
+  // U+010A and U+0100 would become a line feed and a NUL in latin1.
   const bad = ['\n', '\r', '\0', '\x7f', '\x1b', '\u010a', '\u0100', '\ud83d\ude00']
   for (const each of bad) {
     const value = `a${each}Set-Cookie: evil=1`
@@ -123,49 +126,55 @@ for (const [title, response, expected] of [
     'Status: 200 OK\r\nContent-Type: text/x\r\n\r\n',
   ],
 ] as [string, CgiResponse, string][]) {
-  t.test(`a response of ${title}`, async (t) => {
+  t.test(`CGI response: ${title}`, async (t) => {
     const { text, log } = await give(t, async () => response)
     t.equal(text, expected)
     t.strictSame(log, [])
   })
 }
 
-t.test('the function gets parameters and body, and may answer at once', async (t) => {
-  const { text } = await give(t, async (env, body, kid) => {
-    let content = ''
-    for await (const piece of body) content += piece
-    return { body: `${kid.number} ${env.REQUEST_URI} ${content}` }
-  })
-  t.match(text, /\r\n\r\n1 \/a body$/)
-  t.match(await give(t, () => ({ body: 'now' })), { text: /\r\n\r\nnow$/ })
-  t.match(await give(t, (_env, body) => ({ body })), { text: /\r\n\r\nbody$/ })
-})
-
-t.test('what cannot be sent gets 500 and is logged, before anything was sent', async (t) => {
-  const missing = () => createReadStream(fileURLToPath(new URL('./missing', import.meta.url)))
-  const cases: [CgiLike, RegExp][] = [
-    [() => ({ headers: { A: '\n' }, body: 'x' }), /^invalid value for response header A/],
-    [() => ({ headers: { A: '\n' }, body: missing() }), /^invalid value for response header A/],
-    [() => ({ body: missing() }), /ENOENT/],
-    [() => ({ body: 7 as never }), /^the response body must be/],
-    [() => ({ body: { a: 1 } as never }), /^the response body must be/],
-    [() => undefined as never, /undefined/],
-    [
-      () => {
-        throw new Error('broken')
-      },
-      /^broken$/,
-    ],
-  ]
-  for (const [respond, message] of cases) {
-    const { text, log } = await give(t, respond)
-    t.equal(text.slice(0, failed.length), failed)
-    t.match(log, [{ level: 50, err: { message } }])
-  }
-})
+t.test(
+  'CGI response: the function gets parameters and body, and may return synchronously',
+  async (t) => {
+    const { text } = await give(t, async (env, body, kid) => {
+      let content = ''
+      for await (const piece of body) content += piece
+      return { body: `${kid.number} ${env.REQUEST_URI} ${content}` }
+    })
+    t.match(text, /\r\n\r\n1 \/a body$/)
+    t.match(await give(t, () => ({ body: 'now' })), { text: /\r\n\r\nnow$/ })
+    t.match(await give(t, (_env, body) => ({ body })), { text: /\r\n\r\nbody$/ })
+  },
+)
 
 t.test(
-  'a stream whose client goes away is destroyed, even while it has nothing to say',
+  'CGI response: an invalid one gets a 500 and is logged, before anything is sent',
+  async (t) => {
+    const missing = () => createReadStream(fileURLToPath(new URL('./missing', import.meta.url)))
+    const cases: [CgiLike, RegExp][] = [
+      [() => ({ headers: { A: '\n' }, body: 'x' }), /^invalid value for response header A/],
+      [() => ({ headers: { A: '\n' }, body: missing() }), /^invalid value for response header A/],
+      [() => ({ body: missing() }), /ENOENT/],
+      [() => ({ body: 7 as never }), /^the response body must be/],
+      [() => ({ body: { a: 1 } as never }), /^the response body must be/],
+      [() => undefined as never, /undefined/],
+      [
+        () => {
+          throw new Error('broken')
+        },
+        /^broken$/,
+      ],
+    ]
+    for (const [respond, message] of cases) {
+      const { text, log } = await give(t, respond)
+      t.equal(text.slice(0, failed.length), failed)
+      t.match(log, [{ level: 50, err: { message } }])
+    }
+  },
+)
+
+t.test(
+  'CGI response: a body stream is destroyed when the client disconnects, even while it is idle',
   async (t) => {
     const quiet = new Readable({ read() {} })
     quiet.push('first')

@@ -1,4 +1,4 @@
-/** The header of an SCGI request: what is refused and when, however the bytes are cut, and whatever they are. */
+/** The SCGI header parser: what it rejects and when, for any split of any bytes. */
 
 import assert from 'node:assert/strict'
 import t from 'tap'
@@ -8,7 +8,7 @@ import { badRequests, joined, least, netstring, type Pairs, request } from './re
 
 const limits = { maxHeaderBytes: 65_536, maxHeaders: 256 }
 
-/** What is known after all pieces; what was left of them is joined to the rest. */
+/** Feeds all pieces to a parser. Pieces after the header are appended to `rest`. */
 function parse(pieces: readonly Buffer[], given = limits): HeaderResult {
   const parser = new HeaderParser(given)
   let result: HeaderResult = { type: 'incomplete' }
@@ -26,15 +26,15 @@ function cut(bytes: Buffer, at: readonly number[]): Buffer[] {
   return edges.slice(1).map((edge, i) => bytes.subarray(edges[i], edge))
 }
 
-t.test('header lines that a client repeats are one value', async (t) => {
+t.test('SCGI header: repeated HTTP headers are joined into one value', async (t) => {
   const repeated =
     'HTTP_ACCEPT\0a\0HTTP_COOKIE\0b=1\0HTTP_ACCEPT\0\0HTTP_COOKIE\0c=2\0HTTP_ACCEPT\0d\0'
   const result = parse([netstring(least + repeated)])
   t.match(result, { type: 'complete', env: { HTTP_ACCEPT: 'a, , d', HTTP_COOKIE: 'b=1; c=2' } })
 })
 
-t.test('a header becomes a map, and what follows it is the rest', async (t) => {
-  // Every byte but NUL is kept, one character each.
+t.test('SCGI header: is parsed into a map, and the following bytes are the rest', async (t) => {
+  // Every byte except NUL is preserved, one character per byte.
   const all = Buffer.from(Array.from({ length: 255 }, (_, i) => i + 1)).toString('latin1')
   const env = {
     REQUEST_METHOD: 'POST',
@@ -52,7 +52,7 @@ t.test('a header becomes a map, and what follows it is the rest', async (t) => {
   t.strictSame(Object.entries(result.env), Object.entries({ ...first, ...env }))
 })
 
-t.test('the largest numbers that are allowed', async (t) => {
+t.test('SCGI header: the largest allowed sizes are accepted', async (t) => {
   const most = [
     ['CONTENT_LENGTH', '9007199254740991'],
     ['SCGI', '1'],
@@ -67,21 +67,21 @@ t.test('the largest numbers that are allowed', async (t) => {
 })
 
 for (const { title, bytes, reason } of badRequests) {
-  t.test(`refused: ${title}`, async (t) => {
+  t.test(`SCGI header: rejects ${title}`, async (t) => {
     for (const pieces of [[bytes], [...bytes].map((byte) => Buffer.from([byte]))]) {
       t.match(parse(pieces), { type: 'malformed', reason })
     }
   })
 }
 
-t.test('every beginning of a good header is incomplete', async (t) => {
+t.test('SCGI header: every prefix of a valid header is incomplete', async (t) => {
   const bytes = request('', { A: 'b' })
   for (let length = 0; length < bytes.length; length++) {
     t.strictSame(parse([bytes.subarray(0, length)]), { type: 'incomplete' })
   }
 })
 
-t.test('any cut of the bytes gives the same', async () => {
+t.test('SCGI header: the result is the same for any split of the bytes', async () => {
   const text = fc.string({ unit: 'binary-ascii', maxLength: 20 }).map((s) => s.replaceAll('\0', ''))
   const good = fc
     .tuple(fc.string({ unit: 'binary', maxLength: 50 }), fc.dictionary(text, text, { maxKeys: 8 }))
@@ -100,7 +100,7 @@ t.test('any cut of the bytes gives the same', async () => {
   )
 })
 
-t.test('a parser holds what the header may be, however much it is sent', async (t) => {
+t.test("SCGI header: a parser's memory is bounded, however much is sent", async (t) => {
   const before = process.memoryUsage().arrayBuffers
   const parsers = Array.from({ length: 50 }, () => new HeaderParser(limits))
   const piece = Buffer.alloc(65_536, 'x')

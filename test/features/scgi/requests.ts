@@ -1,21 +1,21 @@
-/** SCGI requests for tests: good ones, and every kind of bad one with why it is refused. */
+/** SCGI requests for tests: valid ones, and every kind of invalid one with its error. */
 
-/** Name and value pairs as they are in a header. */
+/** The name-value pairs of a header. */
 export type Pairs = readonly (readonly [name: string, value: string])[]
 
 const NUL = '\0'
 
-/** Names and values with their NULs. */
+/** Joins names and values, each terminated by a NUL. */
 export function joined(pairs: Pairs): string {
   return pairs.map(([name, value]) => `${name}${NUL}${value}${NUL}`).join('')
 }
 
-/** Text, one byte a character, as a netstring. */
+/** Encodes text as a netstring, one byte per character. */
 export function netstring(text: string): Buffer {
   return Buffer.from(`${text.length}:${text},`, 'latin1')
 }
 
-/** A good request: CONTENT_LENGTH and SCGI come first, by themselves. */
+/** A valid request. CONTENT_LENGTH and SCGI are added at the front. */
 export function request(body: string | Buffer = '', env: Record<string, string> = {}): Buffer {
   const bytes = Buffer.from(body)
   const pairs: Pairs = [
@@ -34,7 +34,7 @@ export interface BadRequest {
 
 const length = ['CONTENT_LENGTH', '0'] as const
 const version = ['SCGI', '1'] as const
-/** The shortest good header. */
+/** The shortest valid header. */
 export const least = joined([length, version])
 
 function bad(title: string, bytes: string | Buffer, reason: RegExp): BadRequest {
@@ -48,7 +48,7 @@ function badPairs(title: string, pairs: Pairs, reason: RegExp): BadRequest {
 const unbegun = /does not begin with a length and a colon/
 const undecimal = /CONTENT_LENGTH is not a decimal number/
 
-/** Refused by their header alone, and a bad length before its end. */
+/** Requests that are rejected from their header alone. A bad length is rejected before its end. */
 export const badRequests: readonly BadRequest[] = [
   bad('no colon', 'GET / HTTP/1.0\r\n\r\n', unbegun),
   bad('a length without a colon', '24CONTENT_LENGTH', unbegun),
@@ -77,10 +77,14 @@ export const badRequests: readonly BadRequest[] = [
   badPairs('no CONTENT_LENGTH', [version], /CONTENT_LENGTH is not the first/),
   badPairs('CONTENT_LENGTH second', [version, length], /CONTENT_LENGTH is not the first/),
   badPairs('content_length', [['content_length', '0'], version], /is not the first/),
-  badPairs('two of CONTENT_LENGTH', [length, ['CONTENT_LENGTH', '1'], version], /twice/),
-  badPairs('two alike of CONTENT_LENGTH', [length, version, length], /twice/),
-  badPairs('two of a name', [length, version, ['A', '1'], ['A', '1']], /twice/),
-  badPairs('two of __proto__', [length, version, ['__proto__', '1'], ['__proto__', '2']], /twice/),
+  badPairs('two different CONTENT_LENGTHs', [length, ['CONTENT_LENGTH', '1'], version], /twice/),
+  badPairs('two equal CONTENT_LENGTHs', [length, version, length], /twice/),
+  badPairs('a repeated name', [length, version, ['A', '1'], ['A', '1']], /twice/),
+  badPairs(
+    'a repeated __proto__',
+    [length, version, ['__proto__', '1'], ['__proto__', '2']],
+    /twice/,
+  ),
   ...['', '-1', '+1', ' 1', '1 ', '1.0', '1e3', '0x10', '01', '00', 'NaN', 'one', '\u00b2'].map(
     (value) =>
       badPairs(

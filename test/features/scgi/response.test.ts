@@ -1,4 +1,4 @@
-/** The stream a handler writes to: whom it blames when it fails. */
+/** The SCGI response stream, and whether a failure is attributed to the client. */
 
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
@@ -9,7 +9,7 @@ import { within } from '../../harness/processes.js'
 
 const never = Number.POSITIVE_INFINITY
 
-/** A socket whose writes fail; it says so itself only after the writer was told. */
+/** A socket whose writes fail. It emits its own error only after the write callback has run. */
 function failing(): Socket {
   const socket = new Duplex({
     read() {},
@@ -18,26 +18,29 @@ function failing(): Socket {
   return socket.on('error', () => {}) as Socket
 }
 
-t.test('a write that fails before its socket does is the client that has gone', async (t) => {
-  for (const corked of [false, true]) {
-    const out = new Response(failing(), never)
-    const closed = once(out, 'close')
-    if (corked) out.cork()
-    out.write('a')
-    out.write('b')
-    if (corked) out.uncork()
-    await within(
-      closed.catch(() => {}),
-      'the stream to close',
-    )
-    t.match(out.errored, {
-      code: 'ERR_SCGI_CLIENT_GONE',
-      message: 'the connection closed before the response was complete: write EPIPE',
-    })
-  }
-})
+t.test(
+  'SCGI response: a write that fails before the socket does means that the client is gone',
+  async (t) => {
+    for (const corked of [false, true]) {
+      const out = new Response(failing(), never)
+      const closed = once(out, 'close')
+      if (corked) out.cork()
+      out.write('a')
+      out.write('b')
+      if (corked) out.uncork()
+      await within(
+        closed.catch(() => {}),
+        'the stream to close',
+      )
+      t.match(out.errored, {
+        code: 'ERR_SCGI_CLIENT_GONE',
+        message: 'the connection closed before the response was complete: write EPIPE',
+      })
+    }
+  },
+)
 
-t.test('a response that its handler destroys is not the fault of the client', async (t) => {
+t.test('SCGI response: being destroyed by its handler is not a client error', async (t) => {
   const socket = new Duplex({ read() {}, write() {} }) as Socket
   const out = new Response(socket, never)
   out.write('a')
@@ -46,7 +49,7 @@ t.test('a response that its handler destroys is not the fault of the client', as
   t.equal(out.errored, null)
 })
 
-t.test('a response to a socket that has closed already fails at once', async (t) => {
+t.test('SCGI response: fails immediately on a socket that has already closed', async (t) => {
   const socket = failing()
   socket.destroy()
   await within(once(socket, 'close'), 'the socket to close')

@@ -1,4 +1,4 @@
-/** SCGI over real sockets: what is answered, what is refused, and what becomes of a handler or a client that fails. */
+/** SCGI over real sockets: valid and invalid requests, and handlers or clients that fail. */
 
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -14,7 +14,7 @@ const answerOf = (status: string) =>
   `Status: ${status}\r\nContent-Type: text/plain\r\n\r\n${status}\n`
 const badAnswer = { text: answerOf('400 Bad Request'), error: undefined }
 
-/** Tells the hash of the body. */
+/** A handler that responds with the body's size and hash. */
 const hashes: Produce = async (env, body, out) => {
   const hash = createHash('sha256')
   let size = 0
@@ -25,7 +25,7 @@ const hashes: Produce = async (env, body, out) => {
   out.end(`${ok}${env.REQUEST_URI} ${size} ${hash.digest('hex')}`)
 }
 
-/** The same handler, and how it has failed. */
+/** Wraps a handler to record its failures. */
 function confessing(run: Produce) {
   const failures: unknown[] = []
   const produce: Produce = async (...given) => {
@@ -45,7 +45,7 @@ const onTcp = (t: Test, produce: Produce) => Serving.start(t, scgi(produce), 'tc
 const hashOf = (body: Buffer | string) => createHash('sha256').update(body).digest('hex')
 
 t.test(
-  'a request is answered, also if its client ends its side or sends more than the body',
+  'SCGI: a request is answered, even if the client half-closes or sends more than the body',
   async (t) => {
     const bytes = request('body', { REQUEST_URI: '/42' })
     for (const [kind, send, more] of [
@@ -62,7 +62,7 @@ t.test(
   },
 )
 
-t.test('the parameters are listed, sorted and escaped', async (t) => {
+t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t) => {
   const serving = await onUnix(t, listParameters)
   const env = { B: 'line\r\nX: "y"', A: '', 'a: 1\nb': 'x', ['__proto__']: 'p' }
   const { text } = await serving.ask(request('', env))
@@ -81,7 +81,7 @@ t.test('the parameters are listed, sorted and escaped', async (t) => {
   )
 })
 
-t.test('each bad request gets 400, and the next good one its answer', async (t) => {
+t.test('SCGI: each invalid request gets a 400, and the next valid one is served', async (t) => {
   const serving = await onTcp(t, hashes)
   for (const { title, bytes } of badRequests) {
     t.strictSame(await serving.ask(bytes), badAnswer, title)
@@ -91,7 +91,7 @@ t.test('each bad request gets 400, and the next good one its answer', async (t) 
   t.match(await serving.ask(request()), { text: /^Status: 200/ })
 })
 
-t.test('a header that ends too early gets 400, a client without a word nothing', async (t) => {
+t.test('SCGI: a truncated header gets a 400, and a silent client gets nothing', async (t) => {
   const serving = await onUnix(t, hashes)
   const early = serving.client()
   early.socket.end('24:CONTENT_LENGTH')
@@ -105,7 +105,7 @@ t.test('a header that ends too early gets 400, a client without a word nothing',
   )
 })
 
-t.test('a body that ends too early fails in the reader, and gets 400', async (t) => {
+t.test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
   const { produce, failures } = confessing(hashes)
   const serving = await onUnix(t, produce)
   const client = serving.client()
@@ -121,11 +121,11 @@ t.test('a body that ends too early fails in the reader, and gets 400', async (t)
   t.equal(failures.length, 2)
   t.ok(
     serving.log.every(({ level }) => level === 20),
-    'not worth more than debug',
+    'client errors are logged only at debug level',
   )
 })
 
-t.test('a reader that does not listen for errors is not ended by a client that goes', async (t) => {
+t.test('SCGI: a disconnect does not crash a reader that has no error listener', async (t) => {
   const serving = await onUnix(t, async (_env, body) => {
     await new Promise((resolve) => body.on('data', () => {}).on('close', resolve))
   })
@@ -134,20 +134,20 @@ t.test('a reader that does not listen for errors is not ended by a client that g
   t.strictSame(await client.answer, { text: '', error: undefined })
 })
 
-t.test('a response that was begun by a short body is cut off', async (t) => {
+t.test('SCGI: a response that has begun is reset if the body is truncated', async (t) => {
   const serving = await onTcp(t, async (_env, body, out) => {
     out.write(ok)
     await pipeline(body, out)
   })
   const client = serving.client()
   client.socket.write(request('body').subarray(0, -1))
-  // Node.js takes bytes and a reset that come together for bytes and an end.
+  // Wait first, because Node.js reports bytes and a reset that arrive together as bytes and EOF.
   await client.heard('bod')
   client.socket.end()
   t.equal((await client.answer).error, 'ECONNRESET')
 })
 
-t.test('a handler that fails before it has written gets 500, and is logged', async (t) => {
+t.test('SCGI: a handler that fails before writing gets a 500, and is logged', async (t) => {
   const failing: Record<string, Produce> = {
     throws: () => {
       throw new Error('broken')
@@ -170,7 +170,7 @@ t.test('a handler that fails before it has written gets 500, and is logged', asy
   }
 })
 
-t.test('a handler that fails later has its connection reset', async (t) => {
+t.test('SCGI: a handler that fails after writing has its connection reset', async (t) => {
   const late: Produce = async (_env, body, out) => {
     out.write(`${ok}half of`)
     for await (const _ of body);
@@ -190,17 +190,20 @@ t.test('a handler that fails later has its connection reset', async (t) => {
   }
 })
 
-t.test('a response that was ended is whole, whatever its handler does then', async (t) => {
-  const serving = await onTcp(t, (_env, _body, out) => {
-    out.end(`${ok}${'x'.repeat(300_000)}`)
-    throw new Error('broken')
-  })
-  const { text, error } = await serving.ask(request())
-  t.strictSame([text.length, error], [ok.length + 300_000, undefined])
-  t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
-})
+t.test(
+  'SCGI: an ended response is delivered in full, even if the handler then throws',
+  async (t) => {
+    const serving = await onTcp(t, (_env, _body, out) => {
+      out.end(`${ok}${'x'.repeat(300_000)}`)
+      throw new Error('broken')
+    })
+    const { text, error } = await serving.ask(request())
+    t.strictSame([text.length, error], [ok.length + 300_000, undefined])
+    t.match(serving.log, [{ level: 50, err: { message: 'broken' } }])
+  },
+)
 
-t.test('a response ends when the handler settles, and may end before', async (t) => {
+t.test('SCGI: a response ends when the handler settles, or earlier', async (t) => {
   let release = () => {}
   const serving = await onUnix(t, (env, _body, out) => {
     out.write(ok)
@@ -224,13 +227,13 @@ t.test('a response ends when the handler settles, and may end before', async (t)
   await within(serving.complete[1] as Promise<void>, 'the connection to be complete')
 })
 
-t.test('a body that nobody reads costs nobody the response', async (t) => {
+t.test('SCGI: an unread body does not prevent the response', async (t) => {
   const serving = await onTcp(t, (_env, _body, out) => void out.end(`${ok}no`))
   const { text, error } = await serving.ask(request(Buffer.alloc(8_000_000)))
   t.strictSame({ text, error }, { text: `${ok}no`, error: undefined })
 })
 
-t.test('a client that sends more than the handler reads is held back', async (t) => {
+t.test('SCGI: a client that sends faster than the handler reads gets backpressure', async (t) => {
   let release = () => {}
   const released = new Promise<void>((resolve) => {
     release = resolve
@@ -245,12 +248,12 @@ t.test('a client that sends more than the handler reads is held back', async (t)
   client.socket.write(request(content, { REQUEST_URI: '/' }))
   await once(client.socket, 'connect')
   await pass(100)
-  t.ok(client.socket.writableLength > 0, 'it has not got rid of it all')
+  t.ok(client.socket.writableLength > 0, 'the client still has unsent data')
   release()
   t.equal((await client.answer).text, `${ok}/ 8000000 ${hashOf(content)}`)
 })
 
-t.test('a handler that writes more than the client reads is held back', async (t) => {
+t.test('SCGI: a handler that writes faster than the client reads gets backpressure', async (t) => {
   let taken = 0
   const serving = await onUnix(t, async (_env, _body, out) => {
     const piece = Buffer.alloc(100_000, 'x')
@@ -273,7 +276,7 @@ t.test('a handler that writes more than the client reads is held back', async (t
   t.equal((await client.answer).text.length, ok.length + 10_000_000)
 })
 
-t.test('a client that takes nothing is given up', async (t) => {
+t.test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
   for (const end of [true, false]) {
     const { produce, failures } = confessing(async (_env, _body, out) => {
       const large = Buffer.alloc(64_000_000)
@@ -294,8 +297,8 @@ t.test('a client that takes nothing is given up', async (t) => {
   }
 })
 
-t.test('a client that goes away ends the handler that writes to it', async (t) => {
-  // Told by a write that fails, or by the socket, whichever comes first.
+t.test('SCGI: a client that disconnects ends the handler that writes to it', async (t) => {
+  // Either a failed write or the socket reports it, whichever comes first.
   for (const kind of ['tcp', 'unix'] as const) {
     const { produce, failures } = confessing(async (_env, _body, out) => {
       async function* endless() {
@@ -314,7 +317,10 @@ t.test('a client that goes away ends the handler that writes to it', async (t) =
   }
 })
 
-/** Sends the beginning of a request at once, and the rest byte by byte until its time is over. Returns the log. */
+/**
+ * Sends the first `initialBytes` of a request, then one byte at a time until it times out. Returns
+ * the log.
+ */
 async function trickle(t: Test, limits: object, bytes: Buffer, atOnce: number) {
   const serving = await Serving.start(t, scgi(hashes, limits))
   const client = serving.client()
@@ -328,43 +334,43 @@ async function trickle(t: Test, limits: object, bytes: Buffer, atOnce: number) {
   return serving.log
 }
 
+t.test('SCGI: a header or body that trickles in too slowly gets a 408', async (t) => {
+  const long = 'x'.repeat(9_000)
+  t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: long }), 1), [
+    { level: 20, reason: 'the header did not arrive within 100 ms' },
+  ])
+  t.match(await trickle(t, { requestTimeout: 100 }, request(long), 40), [
+    { level: 20, reason: /^timed out after receiving \d+ of 9000/ },
+  ])
+})
+
 t.test(
-  'a header that does not come in time gets 408, however it trickles; so does a body',
+  "SCGI: a handler that reads late or never does not use up the client's timeout",
   async (t) => {
-    const long = 'x'.repeat(9_000)
-    t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: long }), 1), [
-      { level: 20, reason: 'the header did not arrive within 100 ms' },
+    const serving = await Serving.start(
+      t,
+      scgi(
+        async (env, body, out, kid) => {
+          if (env.READS !== undefined) await once(body, 'readable')
+          await pass(600)
+          if (env.READS === undefined) out.end(`${ok}unread`)
+          else await hashes(env, body, out, kid)
+        },
+        { requestTimeout: 400 },
+      ),
+      'tcp',
+    )
+    const content = Buffer.alloc(1_000_000)
+    const [unread, read] = await Promise.all([
+      serving.ask(request(content)),
+      serving.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
     ])
-    t.match(await trickle(t, { requestTimeout: 100 }, request(long), 40), [
-      { level: 20, reason: /^timed out after receiving \d+ of 9000/ },
-    ])
+    t.equal(unread?.text, `${ok}unread`)
+    t.equal(read?.text, `${ok}/ 1000000 ${hashOf(content)}`)
   },
 )
 
-t.test('a handler that reads late or never does not cost the client its time', async (t) => {
-  const serving = await Serving.start(
-    t,
-    scgi(
-      async (env, body, out, kid) => {
-        if (env.READS !== undefined) await once(body, 'readable')
-        await pass(600)
-        if (env.READS === undefined) out.end(`${ok}unread`)
-        else await hashes(env, body, out, kid)
-      },
-      { requestTimeout: 400 },
-    ),
-    'tcp',
-  )
-  const content = Buffer.alloc(1_000_000)
-  const [unread, read] = await Promise.all([
-    serving.ask(request(content)),
-    serving.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
-  ])
-  t.equal(unread?.text, `${ok}unread`)
-  t.equal(read?.text, `${ok}/ 1000000 ${hashOf(content)}`)
-})
-
-t.test('the limits of a header are what the options say', async (t) => {
+t.test('SCGI: maxHeaderBytes and maxHeaders are enforced', async (t) => {
   const serving = await Serving.start(t, scgi(hashes, { maxHeaderBytes: 30, maxHeaders: 2 }))
   t.match(await serving.ask(request()), { text: /^Status: 200/ })
   t.strictSame(await serving.ask(request('', { A: '' })), badAnswer)
@@ -375,7 +381,7 @@ t.test('the limits of a header are what the options say', async (t) => {
   ])
 })
 
-t.test('an option that cannot be is refused in a sentence that names it', async (t) => {
+t.test('SCGI: an invalid option gets an error that names it', async (t) => {
   const time = 'must be a number of milliseconds from 1 to 2073600000, or 0 for off'
   for (const [options, message] of [
     [{ maxHeaderBytes: 0 }, 'maxHeaderBytes must be a whole number from 1 to 16777216, not 0'],

@@ -1,4 +1,7 @@
-/** Serves SCGI in the process of the test, over real sockets, with a kid that only logs; and a client for it. */
+/**
+ * Serves SCGI inside the test process over real sockets, with a fake kid that only logs. Includes a
+ * client.
+ */
 
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { pino } from 'pino'
@@ -10,13 +13,13 @@ import { anyPath, anyPort } from '../../system/sockets.js'
 
 export interface Answer {
   readonly text: string
-  /** The code of the error that ended it, if one did. */
+  /** The code of the error that ended the connection, if any. */
   readonly error: string | undefined
 }
 
 export class Serving {
   readonly log: { level: number; msg: string; reason?: string; err?: Error }[] = []
-  /** Settle when the connections are complete, in the order in which they came. */
+  /** One promise per connection, in order of arrival, which resolves when it is complete. */
   readonly complete: Promise<void>[] = []
   readonly #connect: () => Socket
 
@@ -24,7 +27,9 @@ export class Serving {
     this.#connect = connect
   }
 
-  /** Listens, on a Unix socket unless said otherwise; closed after the test, which waits for what is open. */
+  /**
+   * Listens on a Unix socket by default. After the test, it waits for open connections to close.
+   */
   static async start(t: Test, handler: Handler, kind: 'unix' | 'tcp' = 'unix'): Promise<Serving> {
     const log = pino(
       { level: 'debug', base: null },
@@ -52,12 +57,12 @@ export class Serving {
     return serving
   }
 
-  /** A new connection, bounded in time; it stays open until both sides have ended it. */
+  /** Opens a connection with a timeout. It stays open until both sides have ended it. */
   client(): Client {
     return new Client(this.#connect())
   }
 
-  /** Sends all at once and reads to the end. */
+  /** Sends `bytes` and reads until the connection closes. */
   ask(bytes: string | Uint8Array): Promise<Answer> {
     const client = this.client()
     client.socket.write(bytes)
@@ -67,7 +72,7 @@ export class Serving {
 
 export class Client {
   readonly socket: Socket
-  /** Settles when the connection has closed, however it went. */
+  /** Resolves when the connection has closed, with or without an error. */
   readonly answer: Promise<Answer>
   readonly #pieces: Buffer[] = []
 
@@ -81,17 +86,17 @@ export class Client {
     const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
     const answer = closed.then(() => ({ text: this.text, error }))
     this.answer = within(answer, 'the connection to close').finally(() => socket.destroy())
-    // Whoever drops the client does not ask.
+    // Avoid an unhandled rejection in tests that never await the answer.
     this.answer.catch(() => {})
   }
 
-  /** What has come so far. */
+  /** The text received so far. */
   get text(): string {
     return Buffer.concat(this.#pieces).toString('latin1')
   }
 
-  /** Settles when what has come so far ends in this. */
+  /** Resolves once the received text ends with `end`. */
   async heard(end: string): Promise<void> {
-    await until(() => this.text.endsWith(end), `the client to hear ${end}`)
+    await until(() => this.text.endsWith(end), `the client to receive ${end}`)
   }
 }

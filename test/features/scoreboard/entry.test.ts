@@ -1,4 +1,7 @@
-/** The entry of a kid: what the kid notes there is what its parent reads, whatever else a hostile kid may write. */
+/**
+ * A kid's scoreboard entry: the parent reads what the kid records, and is safe from anything else
+ * that a kid may write.
+ */
 
 import t from 'tap'
 import {
@@ -30,10 +33,10 @@ function newCard() {
   return { memory, read, entry, note }
 }
 
-/** For requests whose text on the entry is enough. */
+/** A placeholder method and URL, for requests that keep their own record. */
 const named = { method: 'GET', url: '/' }
 
-t.test('a request stands on the entry until it is answered', async (t) => {
+t.test('scoreboard entry: a request is listed until it is answered', async (t) => {
   const { entry, read } = newCard()
   const first = entry.begin(100, 'GET', '/invoice/7?secret=1', undefined)
   const second = entry.begin(200, 'POST', '/b', 'abc', 50)
@@ -48,7 +51,7 @@ t.test('a request stands on the entry until it is answered', async (t) => {
   t.strictSame({ running, answers, sum }, { running: [], answers: [0, 1, 0, 0, 1], sum: 33 })
 })
 
-t.test('the request of an error is known until it has ended', async (t) => {
+t.test('scoreboard entry: the request of an uncaught error is known until it ends', async (t) => {
   const { entry, read } = newCard()
   entry.begin(100, 'GET', '/a', undefined)
   const guilty = entry.begin(200, 'GET', '/b', undefined)
@@ -59,20 +62,23 @@ t.test('the request of an error is known until it has ended', async (t) => {
   t.equal(read()?.guilty, undefined)
 })
 
-t.test('of more requests than there is room for, the latest is on the entry', async (t) => {
-  const { entry, read } = newCard()
-  const places = Array.from({ length: 30 }, (_, at) => entry.begin(at + 1, 'GET', `/${at}`, ''))
-  const texts = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
-  t.equal(texts().length, 11)
-  t.equal(texts().at(-1), '/29')
-  places.forEach((place, at) => {
-    entry.ends(place, { begun: at + 1, ended: 40, status: 999, ...named })
-  })
-  t.strictSame(texts(), [])
-  t.equal(read()?.answers[4], 30)
-})
+t.test(
+  'scoreboard entry: when all records are in use, the last one shows the latest request',
+  async (t) => {
+    const { entry, read } = newCard()
+    const places = Array.from({ length: 30 }, (_, at) => entry.begin(at + 1, 'GET', `/${at}`, ''))
+    const texts = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
+    t.equal(texts().length, 11)
+    t.equal(texts().at(-1), '/29')
+    places.forEach((place, at) => {
+      entry.ends(place, { begun: at + 1, ended: 40, status: 999, ...named })
+    })
+    t.strictSame(texts(), [])
+    t.equal(read()?.answers[4], 30)
+  },
+)
 
-t.test('the slowest that has ended stays for two seconds', async (t) => {
+t.test('scoreboard entry: the slowest finished request is kept for two seconds', async (t) => {
   const { note, read } = newCard()
   const serve = (text: string, from: number, to: number) => {
     note(text, from, to)
@@ -88,11 +94,11 @@ t.test('the slowest that has ended stays for two seconds', async (t) => {
   t.strictSame(
     serve('/f', 7_600, 7_800),
     ['GET /f', 200, 7],
-    'later a quicker one may take its place',
+    'after that, a faster request may replace it',
   )
 })
 
-t.test('a text never runs into the next one', async (t) => {
+t.test('scoreboard entry: a long text never overflows into the next record', async (t) => {
   const { entry, read } = newCard()
   entry.begin(1, 'GET', '/a', undefined)
   entry.begin(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
@@ -102,7 +108,7 @@ t.test('a text never runs into the next one', async (t) => {
   t.equal(texts[1]?.length, 239)
 })
 
-t.test('each duration belongs to one part of one class', async () => {
+t.test('scoreboard entry: each duration maps to exactly one sub-bucket', async () => {
   const endOf = (part: number) => {
     const place = Math.floor(part / partsOfClass)
     const end = classes[place]
@@ -119,7 +125,7 @@ t.test('each duration belongs to one part of one class', async () => {
   )
 })
 
-t.test('a percentile is exact to a part of a class', async (t) => {
+t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t) => {
   const times = fc.array(fc.double({ min: 0.01, max: 200_000, noNaN: true }), { minLength: 1 })
   fc.assert(
     fc.property(times, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
@@ -139,29 +145,32 @@ t.test('a percentile is exact to a part of a class', async (t) => {
   t.equal(percentile(0.5, slow.read() ?? new RequestSums()), 300_000)
 })
 
-t.test('whatever a kid writes, the parent reads numbers and short texts', async (t) => {
-  fc.assert(
-    fc.property(fc.uint8Array({ minLength: entrySize, maxLength: entrySize }), (bytes) => {
-      const { memory, read } = newCard()
-      // The form is left as it is: an entry of another form is not read at all.
-      new Uint8Array(memory, 8).set(bytes.subarray(8))
-      const {
-        answers = [],
-        durations = [],
-        sum = 0,
-        running = [],
-        slowest,
-        failed = [],
-      } = read() ?? {}
-      const last = slowest?.lasted ?? 0
-      const numbers = [...answers, ...durations, sum, last, ...running.map(({ since }) => since)]
-      return (
-        numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
-        [...running, ...failed].every(({ text }) => text.length < 256)
-      )
-    }),
-  )
-  t.equal(readEntry(Buffer.alloc(entrySize)), undefined)
-  t.equal(readEntry(Buffer.alloc(entrySize, 0xff)), undefined)
-  t.equal(readEntry(Buffer.alloc(7)), undefined)
-})
+t.test(
+  'scoreboard entry: whatever a kid writes, the parent reads finite numbers and short texts',
+  async (t) => {
+    fc.assert(
+      fc.property(fc.uint8Array({ minLength: entrySize, maxLength: entrySize }), (bytes) => {
+        const { memory, read } = newCard()
+        // Keep the version field, because an entry with another version is not read at all.
+        new Uint8Array(memory, 8).set(bytes.subarray(8))
+        const {
+          answers = [],
+          durations = [],
+          sum = 0,
+          running = [],
+          slowest,
+          failed = [],
+        } = read() ?? {}
+        const last = slowest?.lasted ?? 0
+        const numbers = [...answers, ...durations, sum, last, ...running.map(({ since }) => since)]
+        return (
+          numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
+          [...running, ...failed].every(({ text }) => text.length < 256)
+        )
+      }),
+    )
+    t.equal(readEntry(Buffer.alloc(entrySize)), undefined)
+    t.equal(readEntry(Buffer.alloc(entrySize, 0xff)), undefined)
+    t.equal(readEntry(Buffer.alloc(7)), undefined)
+  },
+)

@@ -1,10 +1,10 @@
-/** How the log names what a kid was doing. */
+/** How the log describes what a kid was doing. */
 
 import { test } from 'tap'
 import type { Entry } from '../../../src/features/scoreboard/entry.js'
 import { occupationOf } from '../../../src/features/scoreboard/parent/occupation.js'
 
-test('a few requests are named, or the one that is to blame; the others are counted', async (t) => {
+test('describeOccupation: names a few requests or the culprit, and counts the others', async (t) => {
   for (const [count, guilty, label] of [
     [0, -1, ''],
     [3, -1, '/0, /1, /2'],

@@ -1,11 +1,17 @@
-/** What the parent remembers of requests that failed or were slow: by their paths, since when, and never more than it has room for. */
+/**
+ * The parent's records of failed and slow requests: grouped by path, with their times, in bounded
+ * memory.
+ */
 
 import t from 'tap'
 import { entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
 import { Entry } from '../../../src/features/scoreboard/kid/scoreboard-entry.js'
 import { pathOf, RequestBook } from '../../../src/features/scoreboard/parent/request-records.js'
 
-/** A kid whose requests take `lasted` milliseconds, one after another, and whose entry is read after each second. */
+/**
+ * A fake kid that serves requests one after another, each taking `lasted` milliseconds.
+ * `readRecords` reads its entry like the parent.
+ */
 function newKid(size = entrySize) {
   const memory = new ArrayBuffer(size)
   const entry = new Entry(memory)
@@ -27,7 +33,7 @@ function newKid(size = entrySize) {
   return { entry, serve, look, rest }
 }
 
-t.test('requests that fail are told by their paths', async (t) => {
+t.test('NotableRequests: failed requests are grouped by path', async (t) => {
   const { serve, look, rest } = newKid()
   serve('/orders/8123?token=1', 500)
   serve('/', 200)
@@ -36,8 +42,12 @@ t.test('requests that fail are told by their paths', async (t) => {
   t.equal(look().failed[0]?.text, 'GET /orders/8123 (abc)')
   for (let i = 0; i < 100; i++) serve(`/orders/${i}`, 500)
   const [first] = look().failed
-  t.match(first, { count: 101, text: 'GET /orders/99 (abc)' }, 'also those that had no room')
-  t.equal(look().failed[0]?.count, 101, 'each of them once')
+  t.match(
+    first,
+    { count: 101, text: 'GET /orders/99 (abc)' },
+    'failures that overflowed the ring buffer are counted too',
+  )
+  t.equal(look().failed[0]?.count, 101, 'each failure is counted once')
   serve('/orders/1', 502)
   t.strictSame(
     look().failed.map(({ status }) => status),
@@ -45,11 +55,11 @@ t.test('requests that fail are told by their paths', async (t) => {
   )
   rest(700_000)
   serve('/orders/1', 500)
-  t.match(look().failed[0], { count: 1 }, 'after a long rest it begins anew')
+  t.match(look().failed[0], { count: 1 }, 'after a long pause the group starts over')
   t.not(look().failed[0]?.since, first?.since)
 })
 
-t.test('of each path the slowest request of the last minutes is told', async (t) => {
+t.test('NotableRequests: keeps the slowest recent request of each path', async (t) => {
   const { serve, look, rest } = newKid()
   const told = () => look().slow.map(({ path, lasted }) => [path, lasted])
   serve('/quick', 200, 99)
@@ -65,26 +75,29 @@ t.test('of each path the slowest request of the last minutes is told', async (t)
     look()
   }
   t.strictSame(told(), [['GET /slow', 200]])
-  t.equal(look().slow[0]?.count, 5, 'it was slow all the time')
+  t.equal(look().slow[0]?.count, 5, 'the group continues while the path stays slow')
 })
 
-t.test('a request without a place of its own on the entry has its path', async (t) => {
-  const { entry, look } = newKid()
-  const urls = Array.from({ length: 13 }, (_, at) => `/${'abcdefghijklm'[at]}`)
-  const places = urls.map((url, at) => entry.begin(at + 1, 'GET', url, undefined))
-  places.forEach((place, at) => {
-    const url = urls[at] as string
-    entry.ends(place, { begun: at + 1, ended: 50, status: 503, method: 'GET', url })
-  })
-  t.strictSame(
-    look()
-      .failed.map(({ text }) => text.slice(4))
-      .sort(),
-    urls,
-  )
-})
+t.test(
+  'NotableRequests: a request that shared the overflow record still has its path',
+  async (t) => {
+    const { entry, look } = newKid()
+    const urls = Array.from({ length: 13 }, (_, at) => `/${'abcdefghijklm'[at]}`)
+    const places = urls.map((url, at) => entry.begin(at + 1, 'GET', url, undefined))
+    places.forEach((place, at) => {
+      const url = urls[at] as string
+      entry.ends(place, { begun: at + 1, ended: 50, status: 503, method: 'GET', url })
+    })
+    t.strictSame(
+      look()
+        .failed.map(({ text }) => text.slice(4))
+        .sort(),
+      urls,
+    )
+  },
+)
 
-t.test('memory is bounded, whatever fails', async (t) => {
+t.test('NotableRequests: memory is bounded, however many paths fail', async (t) => {
   const { serve, look } = newKid()
   for (let i = 0; i < 500; i++) {
     serve(`/${i.toString(26).replace(/\d/g, 'x')}-${'q'.repeat(i % 90)}`, 500, 150)
@@ -94,12 +107,12 @@ t.test('memory is bounded, whatever fails', async (t) => {
   t.ok(look().slow.length <= 50)
 })
 
-t.test('an older parent has shorter entries', async (t) => {
+t.test("EntryWriter: works with an older parent's shorter entry", async (t) => {
   const { serve } = newKid(4_096)
   t.doesNotThrow(() => serve('/', 500))
 })
 
-t.test('ids in paths are left out', async (t) => {
+t.test('normalizePath: replaces ids with *', async (t) => {
   for (const [text, path] of [
     ['GET /', 'GET /'],
     ['GET /v2/users/17 (id-1)', 'GET /v2/users/*'],

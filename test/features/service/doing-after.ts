@@ -1,4 +1,7 @@
-/** What a server is doing once it has begun to do what a signal asks. For tests that play many signals, without a server. */
+/**
+ * A server's state after a signal's action has begun. For tests that simulate many signals without
+ * a server.
+ */
 
 import type { SignalAction } from '../../../src/features/service/meaning.js'
 import type { Doing } from '../../../src/parent/server/life.js'

@@ -1,4 +1,7 @@
-/** Telling the service manager: what it is told, by real datagrams, and what happens when it does not listen. */
+/**
+ * sd_notify over real datagram sockets: the messages, and what happens when the service manager is
+ * not listening.
+ */
 
 import { spawn, spawnSync } from 'node:child_process'
 import { renameSync, unlinkSync } from 'node:fs'
@@ -19,7 +22,7 @@ function notifyTo(socket: string): Notify {
   return notify
 }
 
-/** A path, and a Notify that is closed after the test. */
+/** A socket path, and a notifier for it that is closed after the test. */
 function setUp(t: Test) {
   const path = join(shortDirectory(t), 'notify')
   const notify = notifyTo(path)
@@ -27,7 +30,7 @@ function setUp(t: Test) {
   return { path, notify }
 }
 
-t.test('each call is one message, in the words of sd_notify, until it is closed', async (t) => {
+t.test('sd_notify: each call sends one message, until the notifier is closed', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = serviceManager(path)
   t.equal(notify.ready('4 kids on 127.0.0.1:8000'), true)
@@ -49,7 +52,7 @@ t.test('each call is one message, in the words of sd_notify, until it is closed'
   t.ok(BigInt(at) >= earliest && BigInt(at) <= process.hrtime.bigint() / 1000n)
   t.equal(notify.lastFailure, '')
   const open = descriptorsOf().length
-  // The end of the test closes it a second time.
+  // The teardown closes it a second time.
   notify.close()
   t.equal(descriptorsOf().length, open - 1)
   t.equal(notify.stopping(), false)
@@ -57,7 +60,7 @@ t.test('each call is one message, in the words of sd_notify, until it is closed'
   systemd.close()
 })
 
-t.test('a status is one line of bounded length, and cannot forge another message', async (t) => {
+t.test('sd_notify: a status is one bounded line, and cannot inject another field', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = serviceManager(path)
   notify.status('a\nMAINPID=1\0\x1b[31m\x85')
@@ -72,7 +75,7 @@ t.test('a status is one line of bounded length, and cannot forge another message
 })
 
 t.test(
-  'without a NOTIFY_SOCKET there is nobody to tell; the variables are taken either way',
+  'sd_notify: without NOTIFY_SOCKET there is no notifier; the variables are deleted either way',
   async (t) => {
     for (const env of [
       {},
@@ -88,21 +91,24 @@ t.test(
   },
 )
 
-t.test('the watchdog is fed twice in its time, if it watches this process', async (t) => {
-  const every = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
-    Notify.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
-      ?.watchdogEvery
-  t.equal(every(), undefined)
-  t.equal(every('30000000'), 15_000)
-  t.equal(every('30000000', '4711'), 15_000)
-  t.equal(every('30000000', '4712'), undefined)
-  t.equal(every('abc', '4712'), undefined)
-  t.equal(every('1'), 1)
-  t.equal(every('3000'), 1)
-  t.equal(every('9999999999999999'), 2_147_483_647)
-})
+t.test(
+  'sd_notify: the watchdog interval is half the timeout, if it is meant for this process',
+  async (t) => {
+    const every = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
+      Notify.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
+        ?.watchdogEvery
+    t.equal(every(), undefined)
+    t.equal(every('30000000'), 15_000)
+    t.equal(every('30000000', '4711'), 15_000)
+    t.equal(every('30000000', '4712'), undefined)
+    t.equal(every('abc', '4712'), undefined)
+    t.equal(every('1'), 1)
+    t.equal(every('3000'), 1)
+    t.equal(every('9999999999999999'), 2_147_483_647)
+  },
+)
 
-t.test('a malformed variable is refused with its value', async (t) => {
+t.test('sd_notify: a malformed variable gets an error with its value', async (t) => {
   for (const [env, sentence] of [
     [
       { NOTIFY_SOCKET: '@' },
@@ -129,7 +135,7 @@ t.test('a malformed variable is refused with its value', async (t) => {
   }
 })
 
-t.test('the service manager of another machine is not told, with one warning', async (t) => {
+t.test('sd_notify: a vsock address is skipped with one warning', async (t) => {
   for (const socket of ['vsock:2:1234', 'vsock-stream:2:1234']) {
     const env = { NOTIFY_SOCKET: socket, WATCHDOG_USEC: '1' }
     const warnings: string[] = []
@@ -138,36 +144,39 @@ t.test('the service manager of another machine is not told, with one warning', a
       undefined,
     )
     t.match(warnings, [`NOTIFY_SOCKET is ${socket}`])
-    t.strictSame(env, {}, 'and kids do not tell it either')
+    t.strictSame(env, {}, 'kids do not inherit the variables')
   }
 })
 
-t.test('nobody there, unlinked, or gone: each is counted, and nothing is thrown', async (t) => {
-  const { path, notify } = setUp(t)
-  t.equal(notify.ready(), false)
-  t.equal(notify.lastFailure, 'ENOENT')
+t.test(
+  'sd_notify: a missing, unlinked or closed socket is recorded, and nothing throws',
+  async (t) => {
+    const { path, notify } = setUp(t)
+    t.equal(notify.ready(), false)
+    t.equal(notify.lastFailure, 'ENOENT')
 
-  const systemd = serviceManager(path)
-  t.equal(notify.ready(), true)
-  t.equal(systemd.next(), 'READY=1')
-  renameSync(path, `${path}.aside`)
-  t.equal(notify.stopping(), false)
-  t.equal(notify.lastFailure, 'ENOENT')
-  renameSync(`${path}.aside`, path)
-  systemd.close()
-  t.equal(notify.stopping(), false)
-  t.equal(notify.lastFailure, 'ECONNREFUSED')
+    const systemd = serviceManager(path)
+    t.equal(notify.ready(), true)
+    t.equal(systemd.next(), 'READY=1')
+    renameSync(path, `${path}.aside`)
+    t.equal(notify.stopping(), false)
+    t.equal(notify.lastFailure, 'ENOENT')
+    renameSync(`${path}.aside`, path)
+    systemd.close()
+    t.equal(notify.stopping(), false)
+    t.equal(notify.lastFailure, 'ECONNREFUSED')
 
-  // It is back: systemd has been re-executed, say.
-  unlinkSync(path)
-  const again = serviceManager(path)
-  t.equal(notify.stopping(), true)
-  t.equal(again.next(), 'STOPPING=1')
-  again.close()
-})
+    // The socket is back, e.g. after systemd has re-executed itself.
+    unlinkSync(path)
+    const again = serviceManager(path)
+    t.equal(notify.stopping(), true)
+    t.equal(again.next(), 'STOPPING=1')
+    again.close()
+  },
+)
 
 t.test(
-  'one that reads nothing fills up: it is not waited for, and told again once it reads',
+  'sd_notify: a full socket does not block, and sending works again once it is read',
   async (t) => {
     const { path, notify } = setUp(t)
     const systemd = serviceManager(path)
@@ -186,9 +195,10 @@ t.test(
 
 const noPython = spawnSync('python3', ['-c', '']).status !== 0 && 'there is no python3'
 
-t.test('an abstract socket is told as well', { skip: noPython }, async (t) => {
+t.test('sd_notify: works with an abstract socket', { skip: noPython }, async (t) => {
   const name = `preforkd-notify-${process.pid}`
-  // Our own addon does not bind abstract names; nothing else of Node's has such sockets.
+  // Use Python, because our addon cannot bind abstract names and Node.js has no Unix datagram
+  // sockets.
   const program = `
 import socket
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -214,4 +224,4 @@ print(s.recv(8192).decode(), flush=True)
   notify.close()
 })
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('sd_notify: no descriptor is leaked', nothingIsLeft)

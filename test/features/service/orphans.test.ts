@@ -1,4 +1,7 @@
-/** Dead processes that are no kids: reaped if nobody else waits for them, said seldom, and never taken from Node.js. */
+/**
+ * Zombies that are not kids are reaped if nobody else waits for them, logged rarely, and never
+ * taken from Node.js.
+ */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,7 +12,7 @@ import { until, zombies } from '../../harness/processes.js'
 import { fixture } from '../../harness/served.js'
 import { without } from '../../process/peers.js'
 
-test('processes that were left here are reaped when nobody else waits', {
+test('reapOrphans: reaps zombies that nobody else waits for', {
   skip: process.platform !== 'linux' ? 'only Linux has such' : without('python3'),
 }, async (t) => {
   const lines: string[] = []
@@ -20,13 +23,13 @@ test('processes that were left here are reaped when nobody else waits', {
     return once(program, 'exit')
   }
   const begun = performance.now()
-  t.strictSame(await leave(50), [0, null], 'Node.js hears of its own child')
-  // The first look comes after a second, and reaps only what it sees twice.
+  t.strictSame(await leave(50), [0, null], "Node.js still gets its own child's exit")
+  // The first scan runs after a second, and a zombie is reaped only when it was seen twice.
   const left = zombies().length
   t.ok(left === 50 || performance.now() - begun > 1_000, `nothing is reaped at once: ${left}`)
   await until(() => zombies().length === 0, 'the zombies to be reaped')
   t.match(lines[0], /^reaped dead processes that are no kids: \d+$/)
   await leave(1)
   await until(() => zombies().length === 0, 'one more to be reaped')
-  t.equal(lines.length, 1, 'there is one line a minute')
+  t.equal(lines.length, 1, 'at most one line is logged per minute')
 })

@@ -1,4 +1,4 @@
-/** The pid file: whose it is, what is never overwritten, and how it passes to the next parent. */
+/** The pid file: who owns it, what is never overwritten, and how it passes to a new parent. */
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +21,7 @@ import { checkSafely } from '../../../src/system/files/safe-files.js'
 
 const ours = `${process.pid}\n`
 
-test('it holds our pid until it is removed, in the place of what a dead server has left', async (t) => {
+test('PidFile: replaces a stale file, and holds our pid until it is removed', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
   for (const left of [undefined, '1\n', '']) {
@@ -29,16 +29,16 @@ test('it holds our pid until it is removed, in the place of what a dead server h
     const file = await PidFile.take(path)
     const held = `pidFile ${path} is locked by a running server, whose pid is ${process.pid}`
     await t.rejects(PidFile.take(path), new UsageError(held))
-    t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), 'a check may be made beside it')
+    t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), '--check works while it is held')
     t.equal(readFileSync(file.path, 'utf8'), ours)
     t.equal(statSync(path).mode & 0o777, 0o644, 'others may read it, and nobody else may write it')
-    t.strictSame(readdirSync(cwd), ['p.pid'], 'nothing else is left there')
+    t.strictSame(readdirSync(cwd), ['p.pid'], 'no temporary file is left')
     file.remove()
     t.strictSame(readdirSync(cwd), [])
   }
 })
 
-test('scripts see the lock as the page on the log says', async (t) => {
+test('PidFile: pgrep -L sees its lock, as the manual says', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const sees = () => {
     const { error, status } = spawnSync('pgrep', ['-L', '-F', path])
@@ -50,11 +50,11 @@ test('scripts see the lock as the page on the log says', async (t) => {
     t.equal(sees(), true)
     file.remove()
     writeFileSync(path, ours)
-    t.equal(sees(), false, 'the pid lives, but is not that of a server')
+    t.equal(sees(), false, 'a live pid without the lock is not a server')
   }
 })
 
-/** The arguments of python3 for a process that locks a file, and ends when its standard input does. */
+/** The python3 arguments for a process that locks a file and exits when its stdin closes. */
 function locking(path: string, mode: string, locks: string): string[] {
   const program = `from fcntl import *
 import os, sys
@@ -74,7 +74,7 @@ async function holder(args: string[]) {
   }
 }
 
-test('another process holds it until it dies, whatever it says, and sees our lock', async (t) => {
+test("PidFile: respects another process's lock until it exits, and that process sees ours", async (t) => {
   const path = join(t.testdir(), 'p.pid')
   for (const locks of [
     'lockf(file, LOCK_EX | LOCK_NB)',
@@ -92,7 +92,7 @@ test('another process holds it until it dies, whatever it says, and sees our loc
   }
 })
 
-test('who may only read it cannot keep a server out', async (t) => {
+test('PidFile: a process that can only read it cannot block a server', async (t) => {
   const path = join(t.testdir({ 'p.pid': '1\n' }), 'p.pid')
   const end = await holder(locking(path, 'r', 'flock(file, LOCK_EX); lockf(file, LOCK_SH)'))
   const file = await PidFile.take(path)
@@ -101,7 +101,7 @@ test('who may only read it cannot keep a server out', async (t) => {
   await end()
 })
 
-test('of many that start at once one gets it', async (t) => {
+test('PidFile: of many concurrent takers, exactly one succeeds', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const results = await Promise.allSettled(Array.from({ length: 20 }, () => PidFile.take(path)))
   const won = results.filter(({ status }) => status === 'fulfilled')
@@ -109,7 +109,7 @@ test('of many that start at once one gets it', async (t) => {
   for (const result of won) if (result.status === 'fulfilled') result.value.remove()
 })
 
-test('a file that is not a pid file is never overwritten', async (t) => {
+test('PidFile: never overwrites a file that is not a pid file', async (t) => {
   const cwd = t.testdir({ target: '1\n', other: '1\n', directory: {}, 'server.js': 'serve()' })
   const at = (name: string) => join(cwd, name)
   symlinkSync(at('target'), at('symlink'))
@@ -139,7 +139,7 @@ test('a file that is not a pid file is never overwritten', async (t) => {
   t.equal(readFileSync(at('target'), 'utf8'), '1\n')
 })
 
-test('another file in its place is not removed at the end', async (t) => {
+test('PidFile: remove() leaves a file that has replaced it', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const file = await PidFile.take(path)
   unlinkSync(path)
@@ -148,10 +148,10 @@ test('another file in its place is not removed at the end', async (t) => {
   t.equal(readFileSync(path, 'utf8'), '1\n')
   const other = await PidFile.take(path)
   unlinkSync(path)
-  t.doesNotThrow(() => other.remove(), 'nor is it missed')
+  t.doesNotThrow(() => other.remove(), 'a missing file is not an error')
 })
 
-test('it makes room for the next parent, and both are removed by their own', async (t) => {
+test('PidFile: handOver() renames it for the new parent, and each parent removes its own', async (t) => {
   const cwd = t.testdir({ 'p.pid.old': '1\n' })
   const path = join(cwd, 'p.pid')
   const old = await PidFile.take(path)
@@ -174,30 +174,30 @@ test('it makes room for the next parent, and both are removed by their own', asy
   t.strictSame(readdirSync(cwd), [])
 })
 
-test('the name is taken back when the next parent has failed', async (t) => {
+test('PidFile: takeBack() restores the name after the new parent has failed', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
   const old = await PidFile.take(path)
   old.takeBack()
-  t.strictSame(readdirSync(cwd), ['p.pid'], 'it has never left')
+  t.strictSame(readdirSync(cwd), ['p.pid'], 'takeBack() without handOver() does nothing')
   old.handOver()
   old.takeBack()
   t.strictSame(readdirSync(cwd), ['p.pid'])
   old.handOver()
   const next = await PidFile.take(path)
   old.takeBack()
-  t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'], 'not while the next one lives')
+  t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'], 'not while the new parent holds the name')
   next.remove()
   old.handOver()
   writeFileSync(path, `${process.pid}\n`)
   old.takeBack()
-  t.strictSame(readdirSync(cwd), ['p.pid'], 'what a dead one has left is no obstacle')
+  t.strictSame(readdirSync(cwd), ['p.pid'], "a dead parent's file is replaced")
   await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
   old.remove()
   t.notOk(existsSync(path))
 })
 
-test('it cannot be handed over when it is no longer ours', async (t) => {
+test('PidFile: handOver() fails if the file has been replaced', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const file = await PidFile.take(path)
   unlinkSync(path)

@@ -1,10 +1,10 @@
-/** A service manager on a path, as systemd is one: receives what it is told; used by the tests of what is told. */
+/** A fake service manager that receives sd_notify datagrams on a socket path, like systemd. */
 
 import { binding } from '../../../src/system/binding.js'
 import { close, read } from '../../../src/system/descriptors.js'
 import { negated } from '../../../src/system/errno.js'
 
-/** What it is told comes out of `next`, one message a call, undefined when there is none. */
+/** Each call of `next` returns one message, or undefined if none is pending. */
 export function serviceManager(path: string) {
   const fd = binding.datagramSocket()
   if (binding.bindUnix(fd, path) !== 0) throw new Error(`cannot bind ${path}`)

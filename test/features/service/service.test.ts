@@ -1,4 +1,7 @@
-/** A service in a program that embeds preforkd: the same signals, reloads and upgrades as the command has; run with the other tests. */
+/**
+ * A service in a program that embeds preforkd has the same signals, reloads and upgrades as the
+ * CLI.
+ */
 
 import { existsSync } from 'node:fs'
 import { pino } from 'pino'
@@ -10,7 +13,7 @@ import { handler, socketPath } from '../../harness/served.js'
 import { Deploy, pidIn, version } from '../../process/deploy.js'
 import { serviceManager } from './service-manager.js'
 
-/** A service in this process; `wrong` makes its configuration one that cannot be. */
+/** Creates a service in this process. Setting `state.wrong` makes its configuration invalid. */
 async function inThisProcess(t: Test) {
   const lines: string[] = []
   const log = pino({ base: null }, { write: (line) => void lines.push(JSON.parse(line).msg) })
@@ -27,7 +30,7 @@ async function inThisProcess(t: Test) {
   return { service, state, lines }
 }
 
-/** Runs it; gives its end once it is up. */
+/** Runs the service and resolves once it is up. `over` settles when it has stopped. */
 async function up(service: Service): Promise<{ over: Promise<void> }> {
   const ready = new Promise<void>((resolve) => service.server.once('ready', resolve))
   const over = service.run()
@@ -35,7 +38,7 @@ async function up(service: Service): Promise<{ over: Promise<void> }> {
   return { over }
 }
 
-test('a service handles signals while it runs, and tells whoever asks for a reload what came of it', async (t) => {
+test('Service: handles signals only while it runs, and reload() reports its result', async (t) => {
   const count = () => process.listenerCount('SIGHUP') + process.listenerCount('SIGUSR2')
   const before = count()
   const { service, state, lines } = await inThisProcess(t)
@@ -55,7 +58,7 @@ test('a service handles signals while it runs, and tells whoever asks for a relo
   await until(() => count() === before, 'the handlers to be gone')
 })
 
-test('a program that runs a service is reloaded by HUP and replaced on USR2', async (t) => {
+test('Service: an embedding program reloads on SIGHUP and upgrades on SIGUSR2', async (t) => {
   const deploy = new Deploy(t)
   const pidFile = deploy.path('pid')
   const configure = (kids: number) => {
@@ -81,17 +84,17 @@ test('a program that runs a service is reloaded by HUP and replaced on USR2', as
   const heir = pidIn(pidFile)
   t.not(heir, old)
   t.match((await run.client().outcome).text, /^two /)
-  t.equal(isAlive(old), true, 'the program itself goes on')
+  t.equal(isAlive(old), true, 'the embedding program keeps running')
   process.kill(old, 'SIGTERM')
 
   process.kill(heir, 'SIGTERM')
   await until(() => run.stdout.includes(`the service of ${heir} is over`), 'the stop')
   t.notOk(existsSync(pidFile))
   process.kill(heir, 'SIGTERM')
-  t.equal(await run.end(t), 'SIGTERM', 'TERM ends the program as it ends any other')
+  t.equal(await run.end(t), 'SIGTERM', 'SIGTERM has its default action again')
 })
 
-test('an upgraded server tells the same service manager, which watches the new parent', async (t) => {
+test('Service: after an upgrade, the new parent notifies the same service manager and its watchdog', async (t) => {
   const path = socketPath(t)
   const systemd = serviceManager(path)
   let told: string[] = []
@@ -100,7 +103,7 @@ test('an upgraded server tells the same service manager, which watches the new p
       for (let next = systemd.next(); next !== undefined; next = systemd.next()) told.push(next)
       return told.some((each) => pattern.test(each))
     }, `${pattern}`)
-  // Both variables name the process, as with systemd.
+  // Both variables name the server's process, as under systemd.
   const script = 'WATCHDOG_PID=$$ SYSTEMD_EXEC_PID=$$ exec "$0" "$@"'
   const command = new URL('../../../dist/cli/main.js', import.meta.url).pathname
   const flags = ['--handler', fixture('handlers/says-its-pid.js'), '--listen', '127.0.0.1:0']

@@ -1,4 +1,4 @@
-/** What signals ask of the parent, by every way that three of them can come in; run with the other tests. */
+/** The action for each signal, checked for every sequence of three signals. */
 
 import t from 'tap'
 import {
@@ -17,7 +17,7 @@ const plain = {
 const everyDoing: Doing[] = ['starting', 'running', 'parked', 'draining', 'quitting']
 const triples = signals.flatMap((a) => signals.flatMap((b) => signals.map((c) => [a, b, c])))
 
-/** Where a stop may lead, and what it never comes back from. */
+/** How far each state is into a stop. A server never goes back to a lower rank. */
 const rank: Record<Doing, number> = { starting: 0, running: 0, parked: 0, draining: 1, quitting: 2 }
 
 function situations(): Situation[] {
@@ -33,12 +33,15 @@ function situations(): Situation[] {
   )
 }
 
-/** Milliseconds between two signals: as one program passes them on to the next, and as somebody sends them who has waited. */
+/**
+ * Milliseconds between two signals: forwarded by a wrapper, or sent again by a person who has
+ * waited.
+ */
 const pauses = [1, 1_000]
 
 /**
- * The same signals, with a pause between them, to a parent that behaves as the command does; says what it did, and what it is
- * doing in the end.
+ * Simulates a parent that receives the signals with `pause` between them. Returns its actions and
+ * its final state.
  */
 function walk(first: Situation, sequence: readonly Signal[], pause: number) {
   let situation = first
@@ -55,7 +58,7 @@ function walk(first: Situation, sequence: readonly Signal[], pause: number) {
   return { actions, end: situation.doing }
 }
 
-/** What the docs say that a sequence of signals ends in, written down once more. */
+/** The final state according to the manual, implemented independently. */
 function documented(first: Situation, sequence: readonly Signal[], pause: number): Doing {
   let doing = first.doing
   for (const [i, signal] of sequence.entries()) {
@@ -70,32 +73,35 @@ function documented(first: Situation, sequence: readonly Signal[], pause: number
   return doing
 }
 
-t.test('all triples of signals end where the docs say, in every situation', async (t) => {
-  const wrong: string[] = []
-  for (const situation of situations()) {
-    for (const triple of triples) {
-      for (const pause of pauses) {
-        const { actions, end } = walk(situation, triple as Signal[], pause)
-        const should = documented(situation, triple as Signal[], pause)
-        if (end !== should)
-          wrong.push(`${JSON.stringify(situation)} ${triple} ${pause}: ${end}, not ${should}`)
-        // Nothing upgrades twice, nor while stopping.
-        const mayNot = situation.upgrading || situation.isAwaited || rank[situation.doing] > 0
-        const upgrades = actions.filter((action) => action === 'upgrade').length
-        if (upgrades > (mayNot ? 0 : 1)) wrong.push(`${JSON.stringify(situation)} ${triple}`)
+t.test(
+  'actionForSignal: every triple of signals ends in the documented state, in every context',
+  async (t) => {
+    const wrong: string[] = []
+    for (const situation of situations()) {
+      for (const triple of triples) {
+        for (const pause of pauses) {
+          const { actions, end } = walk(situation, triple as Signal[], pause)
+          const should = documented(situation, triple as Signal[], pause)
+          if (end !== should)
+            wrong.push(`${JSON.stringify(situation)} ${triple} ${pause}: ${end}, not ${should}`)
+          // There is never a second upgrade, nor one during a stop.
+          const mayNot = situation.upgrading || situation.isAwaited || rank[situation.doing] > 0
+          const upgrades = actions.filter((action) => action === 'upgrade').length
+          if (upgrades > (mayNot ? 0 : 1)) wrong.push(`${JSON.stringify(situation)} ${triple}`)
+        }
       }
     }
-  }
-  t.same(wrong.slice(0, 10), [])
-  t.equal(triples.length, 729)
-})
+    t.same(wrong.slice(0, 10), [])
+    t.equal(triples.length, 729)
+  },
+)
 
 t.test(
-  'a TERM that is delivered several times is one, and a later one makes the stop quick',
+  'actionForSignal: a duplicated SIGTERM counts once, and a later one makes the stop quick',
   async (t) => {
     const terms: Signal[] = ['SIGTERM', 'SIGTERM', 'SIGTERM']
     for (const doing of ['starting', 'running', 'parked', 'draining'] as const) {
-      // The first one hurries no stop that has begun otherwise.
+      // The first SIGTERM does not speed up a stop that began in another way.
       const first = doing === 'draining' ? 'nothing' : 'stop'
       t.same(walk({ doing, ...plain }, terms, 499).actions, [first, 'nothing', 'nothing'])
       t.same(walk({ doing, ...plain }, terms, 1_000).actions, [first, 'quit', 'nothing'])
@@ -103,31 +109,37 @@ t.test(
   },
 )
 
-t.test('what only a server can do is done once there is one', async (t) => {
-  const situation = { ...plain, doing: 'starting' } as const
-  for (const onTerminal of [false, true]) {
-    const later = signals.filter(
-      (signal) => actionOn(signal, { ...situation, onTerminal }) === 'later',
-    )
-    const window = onTerminal ? [] : ['SIGWINCH']
-    t.same(later, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...window])
-  }
-})
+t.test(
+  'actionForSignal: signals that need a running server are deferred during startup',
+  async (t) => {
+    const situation = { ...plain, doing: 'starting' } as const
+    for (const onTerminal of [false, true]) {
+      const later = signals.filter(
+        (signal) => actionOn(signal, { ...situation, onTerminal }) === 'later',
+      )
+      const window = onTerminal ? [] : ['SIGWINCH']
+      t.same(later, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...window])
+    }
+  },
+)
 
-t.test('an upgrade is refused if somebody waits for the end of this process', async (t) => {
-  for (const doing of ['running', 'parked'] as const) {
-    const situation = { ...plain, doing, isAwaited: true }
-    t.equal(actionOn('SIGUSR2', situation), 'refuseUpgrade')
-    t.equal(walk(situation, ['SIGUSR2', 'SIGUSR2'], 1).end, doing)
-  }
-})
+t.test(
+  'actionForSignal: an upgrade is refused if a supervisor waits for this process',
+  async (t) => {
+    for (const doing of ['running', 'parked'] as const) {
+      const situation = { ...plain, doing, isAwaited: true }
+      t.equal(actionOn('SIGUSR2', situation), 'refuseUpgrade')
+      t.equal(walk(situation, ['SIGUSR2', 'SIGUSR2'], 1).end, doing)
+    }
+  },
+)
 
-t.test('the log is opened anew whatever the parent is doing', async (t) => {
+t.test('actionForSignal: SIGUSR1 reopens the log in every state', async (t) => {
   for (const situation of situations()) t.equal(actionOn('SIGUSR1', situation), 'reopenLog')
 })
 
 t.test(
-  'the HUP of a terminal that goes stops the server, and a later one reloads it',
+  'actionForSignal: SIGHUP from a terminal hangup stops the server, and a later one reloads',
   async (t) => {
     for (const doing of everyDoing) {
       const hup = (sinceTerminal: number) => actionOn('SIGHUP', { ...plain, doing, sinceTerminal })

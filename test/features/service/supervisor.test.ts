@@ -1,17 +1,17 @@
-/** Who would notice the end of a parent, from the processes above it as they really call themselves. */
+/** Supervisor detection, from ancestor processes with their real command lines. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'tap'
 import { lookAt, whoAwaits } from '../../../src/features/service/supervisor.js'
 
-/** What is said of a server that was started by a chain of processes, the nearest one first. */
+/** The upgrade conflict for a server that was started through `chain`, nearest process first. */
 function awaited(chain: readonly string[], env: NodeJS.ProcessEnv = {}): string | undefined {
   const seen = chain.map((command, i) => ({ parent: 101 + i, words: command.split(' ') }))
   return whoAwaits({ pid: 99, startedBy: 100, env, lookAt: (pid) => seen[pid - 100] })
 }
 
-test('a supervisor is found, also above what ends with the server', async (t) => {
+test('supervisorConflict: finds a supervisor, also through wrappers', async (t) => {
   const restarts: Record<string, string[]> = {
     runsv: ['runsv preforkd'],
     nodemon: ['sh -c preforkd --handler h.js', 'node /app/node_modules/.bin/nodemon'],
@@ -28,7 +28,7 @@ test('a supervisor is found, also above what ends with the server', async (t) =>
   t.match(awaited(['/sbin/docker-init -- preforkd']), /^docker-init would exit with this process; /)
 })
 
-test('whoever starts a server by hand may upgrade it, whatever is above the shell', async (t) => {
+test('supervisorConflict: a server started by hand may upgrade, whatever is above the shell', async (t) => {
   for (const chain of [
     ['-bash', 'sshd: me@pts/0', 'runsv sshd'],
     ['bash -l', 'docker-init -- bash'],
@@ -42,17 +42,17 @@ test('whoever starts a server by hand may upgrade it, whatever is above the shel
   }
 })
 
-test('systemd follows an upgrade only if it is told', async (t) => {
+test('supervisorConflict: under systemd, an upgrade needs NOTIFY_SOCKET', async (t) => {
   const env = { SYSTEMD_EXEC_PID: '99' }
   t.match(awaited(['/sbin/init'], env), /Type=notify/)
   t.equal(awaited(['/sbin/init'], { ...env, NOTIFY_SOCKET: '/run/notify' }), undefined)
-  // Every shell of a login has the variable of whoever let it in.
+  // Every login shell inherits this variable from the service that started it.
   t.equal(awaited(['-bash'], { SYSTEMD_EXEC_PID: '12' }), undefined)
 })
 
-test('a process is seen with its parent and its words', async (t) => {
+test("readProcess: returns a process's parent and command line", async (t) => {
   const kid = spawn('cat', ['-u'])
-  // At `spawn` the kernel may not have given it its words yet.
+  // At the `spawn` event, the kernel may not have set the command line yet.
   kid.stdin.write('up')
   await once(kid.stdout, 'data')
   t.same(lookAt(kid.pid as number), { parent: process.pid, words: ['cat', '-u'] })

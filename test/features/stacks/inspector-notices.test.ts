@@ -1,4 +1,7 @@
-/** How the parent finds the address of an inspector in a kid's output, and what of it comes into the log. */
+/**
+ * How the parent finds an inspector's address in a kid's output, and which of Node's messages reach
+ * the log.
+ */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +13,7 @@ const uuid = '0123abcd-89ef-4567-89ab-0123456789ab'
 const line = (address: string) => `Debugger listening on ${address}\n`
 const good = `ws://127.0.0.1:40123/${uuid}`
 
-/** The address that is found in these pieces of output. */
+/** Returns the address that is found in these chunks of output. */
 function found(...pieces: string[]): string | undefined {
   const notices = new InspectorNotices()
   let address: string | undefined
@@ -21,14 +24,17 @@ function found(...pieces: string[]): string | undefined {
   return address
 }
 
-t.test('the address is found in whatever pieces it comes, and behind half a line', async (t) => {
-  const text = `${'x'.repeat(5_000)}${line(good)}`
-  for (const at of [1, 4_990, 5_010, 5_060, text.length - 1]) {
-    t.equal(found(text.slice(0, at), text.slice(at)), good)
-  }
-})
+t.test(
+  'InspectorNotices: finds the address across chunks, and after an unterminated line',
+  async (t) => {
+    const text = `${'x'.repeat(5_000)}${line(good)}`
+    for (const at of [1, 4_990, 5_010, 5_060, text.length - 1]) {
+      t.equal(found(text.slice(0, at), text.slice(at)), good)
+    }
+  },
+)
 
-t.test('nothing but loopback, a port and a uuid is taken for one', async (t) => {
+t.test('InspectorNotices: accepts only a loopback address with a port and a UUID', async (t) => {
   const others = [
     `ws://192.0.2.1:40123/${uuid}`,
     `ws://127.0.0.1.example:40123/${uuid}`,
@@ -40,17 +46,21 @@ t.test('nothing but loopback, a port and a uuid is taken for one', async (t) => 
   for (const address of others) t.equal(found(line(address)), undefined, address)
 })
 
-t.test('the log gets what the app has written, and notices that are not ours', async (t) => {
+t.test('InspectorNotices: keeps app output and unexpected notices in the log', async (t) => {
   const notices = new InspectorNotices()
   t.equal(notices.strip(line(good)), line(good))
   notices.expect(() => {})
   t.equal(notices.strip(`half a line${line(good).trim()}`), 'half a line')
   t.equal(notices.strip('For help, see: https://nodejs.org/en/docs/inspector'), '')
-  t.equal(notices.strip('Debugger attached.'), 'Debugger attached.', 'a person has done that')
+  t.equal(
+    notices.strip('Debugger attached.'),
+    'Debugger attached.',
+    "a person's session is still logged",
+  )
 })
 
-t.test('a process that ends does not wait for the parent to leave its inspector', async (t) => {
-  // The parent knocks at a kid's inspector by a signal. Here it is open from the start.
+t.test('Inspection: an exiting process does not wait for the parent to disconnect', async (t) => {
+  // The parent normally opens a kid's inspector with a signal. Here it is open from the start.
   const code = 'process.stdin.once("data", () => process.exit(3))'
   const kid = spawn(process.execPath, ['--inspect=127.0.0.1:0', '-e', code])
   t.teardown(() => kid.kill('SIGKILL'))
@@ -65,5 +75,5 @@ t.test('a process that ends does not wait for the parent to leave its inspector'
     await client.closed
   }, limit)
   t.strictSame(await exit, [3, null])
-  t.ok(performance.now() - began < limit, 'not only when the time of the inspection was over')
+  t.ok(performance.now() - began < limit, "it exited before the session's timeout")
 })

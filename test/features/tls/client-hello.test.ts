@@ -1,4 +1,7 @@
-/** Finding the name in what real clients send first: whole, in pieces, cut into other records, damaged, and made up. */
+/**
+ * Finding the SNI name in real ClientHellos: whole, in pieces, split into other records, corrupted,
+ * and random.
+ */
 
 import type { ConnectionOptions } from 'node:tls'
 import t from 'tap'
@@ -25,16 +28,20 @@ const hellos = await Promise.all(
 )
 const anyHello = fc.constantFrom(...hellos)
 
-t.test('the name is known when the message is complete, and not before', async (t) => {
+t.test('SNI: the name is known once the ClientHello is complete, and not before', async (t) => {
   for (const { name, bytes } of hellos) {
     t.equal(askedName(bytes), name)
-    t.equal(askedName(Buffer.concat([bytes, Buffer.from('more')])), name, 'with more behind it')
+    t.equal(
+      askedName(Buffer.concat([bytes, Buffer.from('more')])),
+      name,
+      'with more bytes after it',
+    )
     const known = Array.from(bytes, (_, length) => askedName(bytes.subarray(0, length)))
     t.same(new Set(known), new Set([undefined]), `${bytes.length} bytes`)
   }
 })
 
-t.test('the message may be cut into any records, even empty ones', async () => {
+t.test('SNI: the ClientHello may be split into any records, even empty ones', async () => {
   const sizes = fc.array(fc.integer({ min: 0, max: 300 }), { maxLength: 20 })
   fc.assert(
     fc.property(anyHello, sizes, fc.nat(), ({ name, bytes }, sizes, cut) => {
@@ -48,21 +55,21 @@ t.test('the message may be cut into any records, even empty ones', async () => {
   )
 })
 
-t.test('of a very long message only the beginning is looked at', async (t) => {
+t.test('SNI: only the beginning of a very long ClientHello is read', async (t) => {
   const bytes = await helloOf({ servername: 'a.test', ALPNProtocols: manyProtocols(3_000) })
   t.ok(bytes.length > 2 * mostBytes)
   t.equal(askedName(bytes.subarray(0, mostBytes - 1)), undefined)
   t.equal(askedName(bytes.subarray(0, mostBytes)), 'a.test')
 })
 
-t.test('what is no ClientHello has no name, and nobody waits for the rest of it', async (t) => {
+t.test('SNI: anything but a ClientHello has no name, without waiting for more bytes', async (t) => {
   const others = ['GET / HTTP/1.1\r\n', 'SSH-2.0-OpenSSH_9.2p1\r\n', '\x16\x03\x01\x00\x05hello']
   for (const text of [...others, '\x16\x02\x01\x00\x05', '\x16\x03\x01\xff\xff\x01']) {
     t.equal(askedName(Buffer.from(text, 'latin1')), '', JSON.stringify(text))
   }
 })
 
-t.test('whatever bytes come, there is an answer after so many of them at the latest', async (t) => {
+t.test('SNI: any input is decided within the size limit', async (t) => {
   const isAnswer = (bytes: Buffer) => {
     const name = askedName(bytes)
     return typeof name === 'string' || (name === undefined && bytes.length < mostBytes)
@@ -81,5 +88,5 @@ t.test('whatever bytes come, there is an answer after so many of them at the lat
       return isAnswer(Buffer.from([...head, ...bytes]))
     }),
   )
-  t.equal(askedName(Buffer.alloc(500, Buffer.from([22, 3, 1, 0, 0]))), '', 'records of nothing')
+  t.equal(askedName(Buffer.alloc(500, Buffer.from([22, 3, 1, 0, 0]))), '', 'empty records')
 })

@@ -1,9 +1,9 @@
-/** What real clients send first, and the same in other records. */
+/** Real ClientHello messages, and a way to split them into other TLS records. */
 
 import { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect } from 'node:tls'
 
-/** The first bytes of a client of node:tls. They go nowhere. */
+/** Captures the ClientHello of a node:tls client, without a network. */
 export function helloOf(options: ConnectionOptions): Promise<Buffer> {
   return new Promise((resolve) => {
     const pieces: Buffer[] = []
@@ -18,7 +18,7 @@ export function helloOf(options: ConnectionOptions): Promise<Buffer> {
   })
 }
 
-/** The same message in records of these sizes, the last of which takes the rest. */
+/** Re-frames the message into records of these sizes, plus one for the remainder. */
 export function inRecords(hello: Buffer, sizes: readonly number[]): Buffer {
   const message = hello.subarray(5)
   const records: Buffer[] = []

@@ -1,4 +1,4 @@
-/** Reading the name from a stream: in how many pieces it may come, and what is left for TLS. */
+/** Reading the SNI name from a stream: in any number of pieces, leaving all bytes for TLS. */
 
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
@@ -10,7 +10,9 @@ import { helloOf } from './hellos.js'
 
 const hello = await helloOf({ servername: 'a.test' })
 
-/** A stream from which the name is being read, and what came of it. */
+/**
+ * Starts reading the name from a new stream. Returns the stream and the names that were reported.
+ */
 function reading() {
   const stream = Object.assign(new PassThrough(), { fd: -1 })
   const names: string[] = []
@@ -18,7 +20,7 @@ function reading() {
   return { stream, names }
 }
 
-t.test('the name may come byte by byte, and every byte can be read again', async (t) => {
+t.test('SNI: the ClientHello may arrive byte by byte, and every byte stays readable', async (t) => {
   const { stream, names } = reading()
   for (const byte of hello) {
     t.same(names, [])
@@ -31,7 +33,7 @@ t.test('the name may come byte by byte, and every byte can be read again', async
   t.same(await buffer(stream), Buffer.concat([hello, Buffer.from('more')]))
 })
 
-t.test('nobody hears of a client that goes before', async (t) => {
+t.test('SNI: no name is reported for a client that disconnects first', async (t) => {
   for (const go of [
     (stream: PassThrough) => stream.end(),
     (stream: PassThrough) => stream.destroy(new Error('reset')),
@@ -47,5 +49,5 @@ t.test('nobody hears of a client that goes before', async (t) => {
   stream.once('readable', () => stream.destroy()).write(hello)
   await once(stream, 'close')
   await new Promise(setImmediate)
-  t.same(names, [], 'nor if it goes in the same turn')
+  t.same(names, [], 'not even if it disconnects in the same turn')
 })

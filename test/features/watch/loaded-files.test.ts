@@ -1,10 +1,10 @@
-/** The lines about loaded files: whatever a kid says, it is a path or nothing. */
+/** The loaded-file lines: whatever a kid sends is parsed as a path or ignored. */
 
 import { join } from 'node:path'
 import { test } from 'tap'
 import { formatLoaded, parseLoaded, versionOf } from '../../../src/features/watch/loaded-files.js'
 
-test('a line is read as it was written, whatever is in the path', async (t) => {
+test('loaded files: a line round-trips for any path', async (t) => {
   for (const path of ['/a/b.js', '/a b/%41\n\u{1f600}?x#y.js']) {
     for (const version of ['17.5-3', '', undefined]) {
       const line = formatLoaded({ path, version })
@@ -14,7 +14,7 @@ test('a line is read as it was written, whatever is in the path', async (t) => {
   }
 })
 
-test('what names no file is passed over', async (t) => {
+test('loaded files: a line that names no file is ignored', async (t) => {
   for (const line of [
     '',
     '/a.js 1',
@@ -27,9 +27,9 @@ test('what names no file is passed over', async (t) => {
   }
 })
 
-test('the version of a file changes with it', async (t) => {
+test('fileVersion: differs between files, and is empty for a missing one', async (t) => {
   const at = t.testdir({ a: 'a', b: 'bb' })
   t.not(versionOf(join(at, 'a')), versionOf(join(at, 'b')))
   t.equal(versionOf(join(at, 'none')), '')
-  t.equal(versionOf(join(at, 'a\0')), undefined, 'a path that cannot be')
+  t.equal(versionOf(join(at, 'a\0')), undefined, 'an invalid path')
 })

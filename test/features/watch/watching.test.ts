@@ -1,4 +1,4 @@
-/** Watching files: what counts as a change, and that many changes at once are one. */
+/** The file watcher: what counts as a change, and that a burst of changes is reported once. */
 
 import { once } from 'node:events'
 import { mkdirSync, renameSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs'
@@ -28,7 +28,7 @@ function watching(t: Test, wishes: Partial<WatchWishes> = {}) {
   const write = (...names: string[]) => {
     for (const name of names) writeFileSync(at(name), `${Math.random()}`)
   }
-  /** Waits for a change, then gives all since the last time. */
+  /** Waits for a change, then returns all changes since the last call. */
   const next = async () => {
     await until(() => changes.length > 0, 'a change')
     return changes.splice(0).map((path) => path.slice(cwd.length + 1))
@@ -36,7 +36,7 @@ function watching(t: Test, wishes: Partial<WatchWishes> = {}) {
   return { at, it, write, next, changes }
 }
 
-test('a change below the directory, or of a file that was named, is told', async (t) => {
+test('FileWatcher: reports a change in a watched directory or a named file', async (t) => {
   const { write, next } = watching(t)
   for (const name of ['app/h.js', 'app/lib/l.js', 'app/new.js', 'c.mjs']) {
     write(name)
@@ -44,14 +44,14 @@ test('a change below the directory, or of a file that was named, is told', async
   }
 })
 
-test('no change is missed while other files begin to count', async (t) => {
+test('FileWatcher: misses no change while the targets are replaced', async (t) => {
   const { at, it, write, next, changes } = watching(t)
   write('app/h.js')
   it.begin({ directories: [at('app')], files: [], except: [] })
   t.strictSame(await next(), ['app/h.js'])
   const seen = watch(at('app'))
   write('app/h.js')
-  // Whoever has watched longer hears of it first, but tells it only when all has been quiet for a while.
+  // The older watcher gets the event first, but reports it only after the debounce delay.
   await once(seen, 'change')
   seen.close()
   t.strictSame(changes, [])
@@ -59,7 +59,7 @@ test('no change is missed while other files begin to count', async (t) => {
   t.strictSame(await next(), ['app/h.js'])
 })
 
-test('nor is a file missed that comes with its directory just then', async (t) => {
+test('FileWatcher: does not miss a directory that is created while the targets are replaced', async (t) => {
   const wishes = { directories: [], files: [], except: [] }
   const { at, it, write, next } = watching(t, wishes)
   const lacked = [at('new/n.js'), at('other.js')]
@@ -70,24 +70,24 @@ test('nor is a file missed that comes with its directory just then', async (t) =
   t.strictSame(await next(), ['new'])
   it.begin(wishes, [lacked])
   write('other.js')
-  t.strictSame(await next(), ['other.js'], 'it is told once')
+  t.strictSame(await next(), ['other.js'], 'the new directory is reported only once')
 })
 
-test('many changes at once are one', async (t) => {
+test('FileWatcher: a burst of changes is reported once', async (t) => {
   const { write, next } = watching(t)
   write('app/h.js', 'app/lib/l.js', 'app/a.js', 'app/b.js', 'c.mjs')
   t.strictSame(await next(), ['app/h.js'])
 })
 
-test('what the server writes, packages, dot files and neighbours do not count', async (t) => {
+test("FileWatcher: ignores the server's own files, node_modules, dotfiles and sibling files", async (t) => {
   const { write, next, it } = watching(t)
-  t.equal(it.directories, 3, 'nobody walks into node_modules')
+  t.equal(it.directories, 3, 'node_modules is not watched')
   write('app/l.log', 'app/node_modules/a/i.js', 'app/.git/index', 'app/.swp', 'other.js')
   write('app/h.js')
-  t.strictSame(await next(), ['app/h.js'], 'the first that counts')
+  t.strictSame(await next(), ['app/h.js'], 'the first relevant change is reported')
 })
 
-test('a file that an editor replaces goes on counting', async (t) => {
+test('FileWatcher: keeps watching a file that an editor replaces', async (t) => {
   const { write, next, at } = watching(t)
   for (let i = 0; i < 3; i++) {
     write('c.new')
@@ -96,7 +96,7 @@ test('a file that an editor replaces goes on counting', async (t) => {
   }
 })
 
-test('a symbolic link that is switched counts, wherever it is on the way to a file', async (t) => {
+test("FileWatcher: reports a switched symlink anywhere on a file's path", async (t) => {
   const { at } = watching(t)
   const put = (link: string, target: string) => {
     symlinkSync(target, at('new'))
@@ -107,7 +107,7 @@ test('a symbolic link that is switched counts, wherever it is on the way to a fi
     writeFileSync(at(`${release}/c.json`), release)
   }
   put('current', 'one')
-  // As Kubernetes mounts a ConfigMap.
+  // This is how Kubernetes mounts a ConfigMap.
   mkdirSync(at('config'))
   put('config/..data', '../one')
   put('config/c.json', '..data/c.json')
@@ -126,7 +126,7 @@ test('a symbolic link that is switched counts, wherever it is on the way to a fi
   }
 })
 
-test('a new directory counts too, and one that goes is let go of', async (t) => {
+test('FileWatcher: watches a new directory, and stops watching a deleted one', async (t) => {
   const { write, next, at, it } = watching(t)
   mkdirSync(at('app/sub/deep'), { recursive: true })
   t.strictSame(await next(), ['app/sub'])
@@ -140,25 +140,25 @@ test('a new directory counts too, and one that goes is let go of', async (t) => 
   t.strictSame(await next(), ['app/h.js'])
 })
 
-test('a file that is added counts when it comes or changes, and its missing directories do', async (t) => {
+test('FileWatcher: an added file counts when it is created or changed, and so do its missing directories', async (t) => {
   const { write, next, at, it } = watching(t, { directories: [], files: [] })
   it.add([at('app/lib/l.js'), at('new/deep/n.js'), at('other.js')])
   write('app/lib/data', 'app/h.js', 'c.mjs')
   rmSync(at('other.js'))
   write('app/lib/l.js')
-  t.strictSame(await next(), ['app/lib/l.js'], 'neither neighbours nor one that only goes')
+  t.strictSame(await next(), ['app/lib/l.js'], 'sibling files and deletions are ignored')
   write('other.js')
   t.strictSame(await next(), ['other.js'])
   mkdirSync(at('new'))
   t.strictSame(await next(), ['new'])
 })
 
-test('a directory that is not there is no failure', async (t) => {
+test('FileWatcher: a missing directory is not an error', async (t) => {
   const { it } = watching(t, { directories: ['/nowhere/at/all'], files: [] })
   t.equal(it.directories, 0)
 })
 
-test('where the kernel tells nothing, somebody looks now and then', async (t) => {
+test('pollDirectory: detects changes without inotify', async (t) => {
   const cwd = t.testdir({ 'a.js': '', 'gone.js': '', same: '', lib: {} })
   const changes = new Set<string>()
   const polled = poll(cwd, (name) => changes.add(name))
@@ -171,6 +171,6 @@ test('where the kernel tells nothing, somebody looks now and then', async (t) =>
   t.strictSame([...changes].sort(), ['a.js', 'gone.js', 'new.js'])
   writeFileSync(join(cwd, 'last.js'), '')
   polled.look()
-  t.ok(changes.has('last.js'), 'and when asked to')
+  t.ok(changes.has('last.js'), 'pollNow() does not wait for the interval')
   t.equal(isRemote(cwd), false)
 })

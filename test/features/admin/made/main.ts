@@ -1,6 +1,6 @@
 /**
- * Shows what does not exist: `npx tsx test/features/admin/made/main.ts trouble 400 requests` serves the status page of such a
- * server. With the path of a socket at the end, `preforkd top --control PATH` shows it.
+ * Serves the status page of a fake server: `npx tsx test/features/admin/made/main.ts trouble 400
+ * requests`. With a socket path as the last argument, `preforkd top --control PATH` shows it.
  */
 
 import { type Scene, scenes } from './reports.js'

@@ -1,4 +1,4 @@
-/** A server that does not exist, as its admin interface would report it: any number of kids, at peace or in trouble. */
+/** Generates the admin reports of a fake server, with any number of kids, healthy or in trouble. */
 
 import { findingsOf } from '../../../../src/features/admin/report/findings.js'
 import type { MachineReport } from '../../../../src/features/admin/report/machine.js'
@@ -12,20 +12,20 @@ import type { RequestsReport } from '../../../../src/features/admin/report/reque
 import type { Sample } from '../../../../src/features/admin/report/samples.js'
 import type { RequestRecords } from '../../../../src/features/scoreboard/parent/request-records.js'
 
-/** What the server goes through. */
+/** The situations that the fake server can be in. */
 export const scenes = ['empty', 'busy', 'trouble', 'stopping', 'errors', 'machine'] as const
 export type Scene = (typeof scenes)[number]
 
 export interface Wanted {
   readonly scene: Scene
   readonly kids: number
-  /** Slots of a kid. */
+  /** Slots per kid. */
   readonly slots?: number
-  /** Whether it counts requests, as a server for HTTP does. */
+  /** Whether it counts requests, like an HTTP server. */
   readonly requests?: boolean
 }
 
-/** An event of the stream. */
+/** An event of the /events stream. */
 export interface MadeEvent {
   readonly id: number
   readonly kind: string
@@ -36,12 +36,12 @@ export interface MadeEvent {
 const labels = ['GET /', 'GET /report?year=2026&format=pdf', 'POST /orders', 'GET /feed', '']
 const second = 1_000
 const minute = 60 * second
-/** The server has run for this long. */
+/** The fake server's uptime. */
 const age = 3.4 * 24 * 60 * minute
-/** In trouble, the overload has lasted this long. */
+/** The duration of the overload in the `trouble` scene. */
 const overload = 95 * second
 
-/** The same fractions from 0 to 1 in each run. */
+/** A deterministic pseudo-random number from 0 to 1. */
 function fraction(seed: number): number {
   const wild = Math.sin(seed * 12.9898 + 78.233) * 43_758.5453
   return wild - Math.floor(wild)
@@ -55,7 +55,7 @@ export class MadeServer {
     this.#wanted = wanted
   }
 
-  /** Everything, as `GET /status` of a client that may know it. */
+  /** The response to `GET /status` for a trusted client. */
   status(now: number): ServerReport & { readonly options: readonly OptionReport[] } {
     const { scene, requests = false } = this.#wanted
     const kids = this.#kids(now)
@@ -124,7 +124,7 @@ export class MadeServer {
     }
   }
 
-  /** One sample a second of the last 10 minutes, or one a minute of the last day. */
+  /** One sample per second for the last 10 minutes, or one per minute for the last day. */
   samples(now: number, after = 0, step = second): Sample[] {
     const { scene, requests } = this.#wanted
     const last = Math.floor(now / step) * step
@@ -164,7 +164,7 @@ export class MadeServer {
       .slice(0, 100)
   }
 
-  /** The events that are kept. Most of them are starts and ends of kids, as in a real server. */
+  /** The retained events. As in a real server, most are kid starts and exits. */
   events(now: number): MadeEvent[] {
     const events: Omit<MadeEvent, 'id'>[] = []
     const add = (ago: number, kind: string, told: object = {}) =>
@@ -194,7 +194,7 @@ export class MadeServer {
     return events.map((event, i) => ({ id: i + 1, ...event }) as MadeEvent)
   }
 
-  /** Connections accepted in the second of this time. */
+  /** The connections accepted per second at this time. */
   #rate(at: number): number {
     const { scene, kids } = this.#wanted
     if (scene === 'empty') return 0
@@ -202,7 +202,7 @@ export class MadeServer {
     return Math.round(12 * kids * wave)
   }
 
-  /** Connections accepted since the start: the sum of the rates. */
+  /** The connections accepted since startup: the integral of the rate. */
   #acceptedBy(at: number): number {
     const { scene, kids } = this.#wanted
     if (scene === 'empty') return 7
@@ -264,7 +264,7 @@ function machineOf(isBusy: boolean): MachineReport {
     : { cores: 4, used: 1.8, missed: 0, loadAverage: 2.1, memory }
 }
 
-/** Which requests failed and were slow. In trouble, one path fails. */
+/** The failed and slow requests. In trouble, one path fails often. */
 function recordsOf(now: number, isInTrouble: boolean): RequestRecords {
   const one = (path: string, status: number, lasted: number, count = 1) => ({
     ...{ path, status, lasted, count, kid: 44, text: path.replace('*', '8123') },

@@ -1,4 +1,7 @@
-/** Serves the status page with made reports, so that 400 kids need no 400 processes. By hand: `npx tsx test/features/admin/made/main.ts`. */
+/**
+ * Serves the status page with fake reports, so that 400 kids need no 400 processes. To run it by
+ * hand: `npx tsx test/features/admin/made/main.ts`.
+ */
 
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -7,14 +10,14 @@ import { type MadeEvent, MadeServer, type Wanted } from './reports.js'
 
 export interface Served {
   readonly url: string
-  /** Shows another server from now on. */
+  /** Switches to another fake server. */
   show(wanted: Wanted): void
-  /** Tells all pages of an event. */
+  /** Sends an event to all open pages. */
   tell(event: MadeEvent): void
   close(): Promise<void>
 }
 
-/** Serves it on a port of its own, or at the path of a Unix socket, for `preforkd top --control PATH`. */
+/** Listens on a free port, or on the Unix socket `path` for `preforkd top --control PATH`. */
 export async function servePage(wanted: Wanted, path?: string): Promise<Served> {
   let made = new MadeServer(wanted)
   const listeners = new Set<ServerResponse>()

@@ -1,4 +1,4 @@
-/** Channels within one process: messages, questions, limits and ends. */
+/** Channels within one process: messages, questions, limits and closing. */
 
 import { PassThrough } from 'node:stream'
 import t from 'tap'
@@ -6,13 +6,13 @@ import { Channel } from '../../../../src/features/messages/ipc/channel.js'
 import { ownTurn } from '../../../../src/features/messages/ipc/delivery.js'
 import { encodeFrame } from '../../../../src/features/messages/ipc/frames.js'
 
-/** A channel, and the bare streams of its other side. */
+/** A channel, and the raw streams of its other side. */
 function raw(options = {}): { channel: Channel; out: PassThrough; in: PassThrough } {
   const ends = { in: new PassThrough(), out: new PassThrough() }
   return { channel: new Channel(ends, options), out: ends.in, in: ends.out }
 }
 
-t.test('messages come in order, to those who listen for their type', async (t) => {
+t.test('Channel: messages arrive in order at the listeners for their type', async (t) => {
   const [one, other] = Channel.pair()
   const heard: unknown[] = []
   const listener = (data: unknown) => void heard.push(data)
@@ -37,7 +37,7 @@ t.test('messages come in order, to those who listen for their type', async (t) =
   t.strictSame(heard, [2, ['a', 2]])
 })
 
-t.test('questions have answers, now or later, or are refused', async (t) => {
+t.test('Channel: questions are answered synchronously or asynchronously, or refused', async (t) => {
   const [one, other] = Channel.pair()
   other.answer('sum', ([a, b]) => a + b)
   other.answer('later', async (data) => data)
@@ -66,7 +66,7 @@ t.test('questions have answers, now or later, or are refused', async (t) => {
   await t.rejects(one.ask('sum'), { code: 'CLOSED' })
 })
 
-t.test('who asks too much at once is refused, and can ask again later', async (t) => {
+t.test('Channel: too many concurrent questions are refused, and work again later', async (t) => {
   const [one, other] = Channel.pair()
   const waiting: (() => void)[] = []
   other.answer('wait', () => new Promise<void>((resolve) => waiting.push(resolve)))
@@ -80,7 +80,7 @@ t.test('who asks too much at once is refused, and can ask again later', async (t
   t.equal(await again, undefined)
 })
 
-t.test('a sender that waits when it is told loses nothing', async (t) => {
+t.test('Channel: a sender that respects backpressure loses nothing', async (t) => {
   const [one, other] = Channel.pair()
   let sum = 0
   other.on('n', (n) => {
@@ -99,7 +99,7 @@ t.test('a sender that waits when it is told loses nothing', async (t) => {
   t.same(other.traffic.received, one.traffic.sent)
 })
 
-t.test('what the other side does not read is bounded, and what is lost is counted', async (t) => {
+t.test('Channel: the send buffer is bounded, and dropped messages are counted', async (t) => {
   const { channel, in: reading } = raw({ maxWaiting: 100_000 })
   for (let i = 0; i < 200; i++) channel.send('x', Buffer.alloc(1_000))
   const { waiting, dropped, sent } = channel.traffic
@@ -116,7 +116,7 @@ t.test('what the other side does not read is bounded, and what is lost is counte
   t.throws(() => new Channel(new PassThrough(), { maxMessage: 1 }), RangeError)
 })
 
-t.test('what is no message closes the channel, after the messages before it', async (t) => {
+t.test('Channel: malformed input closes it, after delivering the earlier messages', async (t) => {
   const { channel, out } = raw()
   const heard: unknown[] = []
   channel.on('x', (data) => void heard.push(data))
@@ -130,20 +130,23 @@ t.test('what is no message closes the channel, after the messages before it', as
   t.equal(channel.send('x'), false)
 })
 
-t.test('an end within a message is told from an end after it, at every byte', async (t) => {
-  const bytes = Buffer.concat(encodeFrame('message', 'x', 0, { n: 1 }))
-  for (let cut = 0; cut <= bytes.length; cut++) {
-    const { channel, out } = raw()
-    let heard = 0
-    channel.on('x', () => heard++)
-    out.end(bytes.subarray(0, cut))
-    if (cut === 0 || cut === bytes.length) await channel.closed
-    else await t.rejects(channel.closed, { code: 'CUT_OFF' })
-    t.equal(heard, cut === bytes.length ? 1 : 0)
-  }
-})
+t.test(
+  'Channel: EOF inside a message is distinguished from EOF after it, at every byte',
+  async (t) => {
+    const bytes = Buffer.concat(encodeFrame('message', 'x', 0, { n: 1 }))
+    for (let cut = 0; cut <= bytes.length; cut++) {
+      const { channel, out } = raw()
+      let heard = 0
+      channel.on('x', () => heard++)
+      out.end(bytes.subarray(0, cut))
+      if (cut === 0 || cut === bytes.length) await channel.closed
+      else await t.rejects(channel.closed, { code: 'CUT_OFF' })
+      t.equal(heard, cut === bytes.length ? 1 : 0)
+    }
+  },
+)
 
-t.test('messages leave other work its turn, and each channel its own', async (t) => {
+t.test('Channel: delivery yields to timers and is fair between channels', async (t) => {
   const counts = { one: 0, other: 0 }
   let turns = 0
   const turn = setInterval(() => turns++, 0)
@@ -161,20 +164,23 @@ t.test('messages leave other work its turn, and each channel its own', async (t)
   await Promise.all(ends)
   clearInterval(turn)
   t.strictSame(counts, { one: 300, other: 300 })
-  t.ok(turns > 20, `${turns} turns of a timer in between`)
+  t.ok(turns > 20, `a timer fired ${turns} times in between`)
 })
 
-t.test('a message that has just come does not pass those that wait for their turn', async (t) => {
-  const { channel, out } = raw()
-  const order: string[] = []
-  const heard = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
-  const waiting = [1, 2, 3].map(() => ownTurn().then(() => order.push('waited')))
-  out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
-  await Promise.all([heard, ...waiting, channel.closed])
-  t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
-})
+t.test(
+  'Channel: a new message does not overtake channels that are waiting for their turn',
+  async (t) => {
+    const { channel, out } = raw()
+    const order: string[] = []
+    const heard = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
+    const waiting = [1, 2, 3].map(() => ownTurn().then(() => order.push('waited')))
+    out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
+    await Promise.all([heard, ...waiting, channel.closed])
+    t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
+  },
+)
 
-t.test('a destroy does not send what waits, as a close does', async (t) => {
+t.test('Channel: destroy() discards buffered messages, unlike close()', async (t) => {
   const bare = raw()
   bare.channel.send('x')
   bare.channel.destroy()

@@ -1,4 +1,6 @@
-/** The frames of a channel: whatever way the bytes arrive, the same frames come out; other bytes are refused. */
+/**
+ * A channel's frames decode the same however the bytes are split, and invalid bytes are rejected.
+ */
 
 import t from 'tap'
 import { type Data, encodeFrame, type Frame } from '../../../../src/features/messages/ipc/frames.js'
@@ -7,29 +9,37 @@ import { mutate, read } from './mutate.js'
 
 const message = (type: string, data?: Data) => Buffer.concat(encodeFrame('message', type, 0, data))
 
-t.test('a frame is written as docs/messages.md says', async (t) => {
+t.test('frames: are encoded as docs/messages.md specifies', async (t) => {
   const [question] = encodeFrame('question', 'sum', 258, [1, 2])
   t.equal(question?.toString('hex'), `${'00000008'}${'00000102'}${'01010300'}73756d5b312c325d`)
   t.equal(message('x', Buffer.of(1, 2)).toString('hex').slice(16), '00020100780102')
   t.equal(message('x').toString('hex'), '00000001000000000000010078')
 })
 
-t.test('bytes are neither copied when they are sent nor when they come in one piece', async (t) => {
-  const data = Buffer.from('some bytes')
-  const [, sent] = encodeFrame('message', 'x', 0, new Uint8Array(data.buffer, data.byteOffset, 10))
-  t.equal(sent?.buffer, data.buffer)
-  const chunk = message('x', data)
-  t.equal(read([chunk]).frames[0]?.data.buffer, chunk.buffer)
-})
+t.test(
+  'frames: binary data is not copied when sent, or when it arrives in one chunk',
+  async (t) => {
+    const data = Buffer.from('some bytes')
+    const [, sent] = encodeFrame(
+      'message',
+      'x',
+      0,
+      new Uint8Array(data.buffer, data.byteOffset, 10),
+    )
+    t.equal(sent?.buffer, data.buffer)
+    const chunk = message('x', data)
+    t.equal(read([chunk]).frames[0]?.data.buffer, chunk.buffer)
+  },
+)
 
-t.test('what cannot be written is refused by the side that sends it', async (t) => {
+t.test('frames: the sender rejects unserializable data and invalid types', async (t) => {
   t.throws(() => message('x', () => 1), /a function cannot be serialized as JSON/)
   t.throws(() => message('x', 1n), TypeError)
   for (const type of ['', 'ü', 'a\n', 'x'.repeat(256)])
     t.throws(() => message(type), /255 printable/)
 })
 
-t.test('bytes that are no frame are refused as soon as it can be seen', async (t) => {
+t.test('frames: invalid bytes are rejected as early as possible', async (t) => {
   const good = Buffer.concat(encodeFrame('question', 'sum', 1, [1]))
   const with_ = (at: number, ...bytes: number[]) => {
     const bad = Buffer.from(good)
@@ -52,10 +62,10 @@ t.test('bytes that are no frame are refused as soon as it can be seen', async (t
     [good.subarray(0, -1), 'within a message'],
   ] as const) {
     t.strictSame(read([bytes]), { frames: [], refusal })
-    // The frames before it still count.
+    // Earlier frames are still delivered.
     t.equal(read([good, bytes]).frames.length, 1)
   }
-  // A length that cannot be true is refused before anything that long has come.
+  // An excessive length is rejected from the header alone.
   t.match(read([with_(0, 255).subarray(0, 12)]).refusal, /the limit is 8192/)
 })
 
@@ -72,7 +82,7 @@ const sent = fc.oneof(
   fc.tuple(fc.constantFrom('answer', 'refusal'), fc.constant(''), id, data),
 ) as fc.Arbitrary<Parameters<typeof encodeFrame>>
 
-t.test('any frames arrive as they were sent, cut at every byte', async (t) => {
+t.test('frames: any sequence round-trips, split at every byte', async (t) => {
   const isSame = (frames: readonly Frame[], all: readonly Parameters<typeof encodeFrame>[]) =>
     t.strictSame(
       frames.map(({ kind, type, id, data }) => [kind, type, id, data]),
@@ -98,7 +108,7 @@ t.test('any frames arrive as they were sent, cut at every byte', async (t) => {
   )
 })
 
-t.test('mutated frames are refused or are frames, and never more than that', async (t) => {
+t.test('frames: mutated streams are either decoded or rejected, and never crash', async (t) => {
   const { refused, read } = mutate(1, 5_000)
   t.ok(refused > 1_000 && read > 1_000, `${refused} were refused, ${read} frames were read`)
 })

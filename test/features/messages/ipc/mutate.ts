@@ -1,4 +1,7 @@
-/** Mutates the frames of a channel and reads them. Tests try some thousands, `npm run faults` more. */
+/**
+ * A fuzzer that mutates frames and decodes them. The tests run a few thousand streams, and `npm run
+ * faults` more.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { ChannelError } from '../../../../src/features/messages/ipc/errors.js'
@@ -17,15 +20,18 @@ const good = Buffer.concat([
   ...encodeFrame('relay', 'news', 0, undefined),
 ])
 
-/** What came of many mutated streams. */
+/** The totals over all mutated streams. */
 export interface Mutated {
-  /** Streams that were refused. */
+  /** Streams that were rejected. */
   refused: number
-  /** Frames that were read. */
+  /** Frames that were decoded. */
   read: number
 }
 
-/** Tries `count` streams. @throws Error if a stream is read in two ways, or fails in another way than it should */
+/**
+ * Fuzzes `count` streams. @throws Error if splitting a stream changes the result, or it fails with
+ * an unexpected error
+ */
 export function mutate(seed: number, count: number): Mutated {
   const random = randomFrom(seed)
   const below = (limit: number) => Math.floor(random() * limit)
@@ -45,7 +51,7 @@ export function mutate(seed: number, count: number): Mutated {
   return all
 }
 
-/** Changes a byte, leaves some out, or repeats some. */
+/** Changes one byte, deletes a range, or repeats a range. */
 function change(bytes: Buffer, below: (limit: number) => number): Buffer {
   const at = below(bytes.length)
   const to = Math.min(bytes.length, at + 1 + below(20))
@@ -60,7 +66,7 @@ function change(bytes: Buffer, below: (limit: number) => number): Buffer {
   }
 }
 
-/** Every frame in these chunks, and why the rest is none. */
+/** Decodes all frames in these chunks, and returns the reason if the rest is invalid. */
 export function read(chunks: readonly Buffer[]): { frames: Frame[]; refusal: string } {
   const reader = new FrameReader(8_192)
   const frames: Frame[] = []
