@@ -1,4 +1,7 @@
-/** Clients for the programs that `npm run programs` tries: each asks once, and fails if it is not served. */
+/**
+ * A client for each protocol that `npm run programs` tests. Each makes one request at a time, and
+ * throws if it is not served.
+ */
 
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -25,38 +28,37 @@ export type Protocol =
   | 'tcp'
   | 'tls'
 
-/** Asks once, over its own connection or one that it keeps. @throws Error if it is not served */
+/** `request` makes one request, on a new or a kept connection, and throws if it is not served. */
 export interface Client {
   ask(): Promise<void>
   end(): void
 }
 
-/** What a client of HTTP/1 does with its connection. */
+/** The behavior of an HTTP/1 client. */
 export interface Habits {
-  /** It keeps the connection. */
+  /** Use keep-alive. */
   readonly keeps: boolean
-  /** It sends a body, in two parts. */
+  /** Send a POST body in two parts. */
   readonly posts: boolean
 }
 
-/** The code of a WebSocket that ends because its server does. */
+/** The WebSocket close code for a server that is shutting down. */
 const goingAway = 1001
 
-/** @throws Error if a WebSocket was not closed with a goodbye */
+/** @throws Error unless the WebSocket was closed with code 1001 */
 function afterGoodbye(code: number): undefined {
   if (code !== goingAway) throw new Error(`the socket was closed with code ${code}`)
 }
 
-/** How long, in milliseconds, a client waits for its answer. */
 const patience = 20_000
-/** How long, in milliseconds, after the first part of a body the second comes. */
+/** The delay between the two parts of a body. */
 const secondPartAfter = 10
 const part = 'x'.repeat(10_000)
 const host = '127.0.0.1'
 const anyCertificate = { rejectUnauthorized: false }
 const closing = { Connection: 'close' }
 
-/** `load` finds the packages of clients that Node.js does not have. */
+/** Creates a client. `load` resolves the third-party client packages. */
 export function clientOf(
   protocol: Protocol,
   place: Place,
@@ -85,7 +87,7 @@ const makers: Readonly<
     async ask() {
       const connection = new Connection(placeOf(port))
       let events = 0
-      // The stream may end early, as its program likes, but it must begin.
+      // The program may end the stream early, but the stream must start.
       const taking = () => (++events > 5 ? connection.leave() : undefined)
       const answer = await connection.ask({ path: '/events', headers: closing, taking })
       await connection.leave()
@@ -96,11 +98,11 @@ const makers: Readonly<
     async ask() {
       const { WebSocket } = load('ws')
       let answer: string | undefined
-      // The server may say goodbye before it has read the message. Then a client connects again.
+      // The server may close before it has read the message. A real client then reconnects.
       while (answer === undefined) {
         const socket = new WebSocket(`ws://${host}:${port}`)
         const closed = once(socket, 'close')
-        // If it cannot open, the next line says so.
+        // A failure to open is reported by the next line.
         closed.catch(() => {})
         await once(socket, 'open')
         socket.send('served')
@@ -114,7 +116,8 @@ const makers: Readonly<
   }),
   'socket.io': (port, load) => ({
     async ask() {
-      // A kid that leaves drops what has no goodbye. Such a client connects again and repeats what had no answer.
+      // A draining kid drops connections that the app does not close. This client then reconnects
+      // and retries unacknowledged events.
       const options = { transports: ['websocket'], forceNew: true, ackTimeout: 2_000, retries: 5 }
       const socket = load('socket.io-client')(`http://${host}:${port}`, options)
       try {
@@ -205,7 +208,7 @@ function checkAnswer({ failed, status, text }: Answer): void {
   check(text)
 }
 
-/** Every program says this somewhere in its answer. */
+/** Every program includes "served" somewhere in its response. */
 function check(answer: string): void {
   if (!answer.includes('served'))
     throw new Error(`it answers ${JSON.stringify(answer.slice(0, 80))}`)
@@ -221,7 +224,7 @@ function http2(address: string): Made {
     try {
       check(await text(session.request({ ':path': '/' })))
     } catch (error) {
-      // The client itself refuses to send what it has begun just when it hears that the connection ends.
+      // Node.js refuses a stream that the client starts just as GOAWAY arrives, so retry.
       if (!/REFUSED_STREAM/.test((error as Error).message)) throw error
       await ask()
     }
@@ -229,7 +232,7 @@ function http2(address: string): Made {
   return { ask, end: () => session?.close() }
 }
 
-/** Reads the greeting, says something and reads it again. */
+/** Sends a line, reads until its echo arrives, and checks the greeting before it. */
 async function greeted(socket: Socket): Promise<void> {
   socket.write('hello\n')
   let heard = ''

@@ -1,4 +1,7 @@
-/** The folder outside the project in which the programs run, with their packages. Made once, and again if they change. */
+/**
+ * Manages the folder outside the project in which the test programs run. Their packages are
+ * reinstalled only when the manifest changes.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -8,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 
 const beside = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 
-/** Puts the programs and their packages there. */
+/** Copies the programs to the folder, installs their packages, and returns its path. */
 export function prepareFolder(): string {
   const folder = installIn('preforkd-programs', readFileSync(beside('./packages.json'), 'utf8'))
   for (const name of ['tried', 'site']) {
@@ -18,7 +21,10 @@ export function prepareFolder(): string {
   return folder
 }
 
-/** Installs the packages of a manifest, unless they are there. Those that cannot be installed are left out. */
+/**
+ * Installs the packages of a manifest in a temporary folder, unless already done. Packages that
+ * fail to install are skipped.
+ */
 export function installIn(name: string, manifest: string): string {
   const folder = join(tmpdir(), name)
   const done = join(folder, 'installed.json')
@@ -32,7 +38,7 @@ export function installIn(name: string, manifest: string): string {
   return folder
 }
 
-/** Builds the app of Next.js there, once. Returns the program that serves it. */
+/** Builds the Next.js app once, and returns the path of its standalone server. */
 export function buildNext(folder: string): string {
   const program = join(folder, 'next-app/.next/standalone/next-app/server.js')
   if (existsSync(program)) return program
@@ -42,7 +48,7 @@ export function buildNext(folder: string): string {
   return program
 }
 
-/** The version of a package there; undefined if it could not be installed. */
+/** The installed version of a package; undefined if it could not be installed. */
 export function versionOf(folder: string, name: string): string | undefined {
   const file = join(folder, 'node_modules', name, 'package.json')
   return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).version : undefined

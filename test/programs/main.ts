@@ -1,6 +1,6 @@
 /**
- * `npm run programs`: mixed users of small pools, for ten minutes; then real programs that listen by themselves, each started,
- * served, reloaded under load and stopped.
+ * `npm run programs`: runs simulated users against small pools for ten minutes. Then starts real
+ * programs that call listen(), and serves, reloads under load and stops each one.
  */
 
 import { parseArgs } from 'node:util'
@@ -11,7 +11,7 @@ import { prepareFolder, versionOf } from './folder.js'
 import { type Program, programs } from './programs.js'
 import { tryProgram } from './try.js'
 
-/** The mixed users of small pools. */
+/** The name that selects the simulated users in --only. */
 const users = 'users'
 
 const usage = `npm run programs [-- OPTIONS]
@@ -61,7 +61,7 @@ if (only?.every((name) => name === users)) process.exit()
 const folder = prepareFolder()
 const rows: string[] = []
 
-/** The packages with their versions, or undefined if one is missing. */
+/** Lists a program's packages with their versions; undefined if one is missing. */
 function versionsOf({ packages }: Program): string | undefined {
   const versions = packages.map((name) => [name, versionOf(folder, name)])
   if (versions.some(([, version]) => version === undefined)) return undefined

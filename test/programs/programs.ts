@@ -1,30 +1,36 @@
-/** The programs that `npm run programs` tries: which file, which packages, and how their clients speak. */
+/**
+ * The programs that `npm run programs` tests, each with its entry file, packages and client
+ * protocol.
+ */
 
 import type { Protocol } from './clients.js'
 import { buildNext } from './folder.js'
 
 export interface Program {
   readonly name: string
-  /** A file of `tried`, or one of a package. */
+  /** The entry file, in `tried` or in a package. */
   readonly file: string
-  /** The packages that it needs. */
+  /** The npm packages that it needs. */
   readonly packages: readonly string[]
   readonly protocol: Protocol
-  /** What further clients speak. */
+  /** Further protocols to test it with. */
   readonly alsoSpeaks?: readonly Protocol[]
-  /** It listens at so many ports, one after another from its own on; usually at one. */
+  /** The number of consecutive ports that it listens on, starting at PORT. Defaults to 1. */
   readonly ports?: number
-  /** It answers a POST as it answers a GET. */
+  /** It accepts POST as well as GET. */
   readonly posts?: boolean
-  /** Arguments of the program; `PORT` stands for its port. */
+  /** The program's arguments. `PORT` is replaced with its port. */
   readonly args: readonly string[]
   /** Further flags of preforkd. */
   readonly flags?: readonly string[]
   /** Further environment variables. */
   readonly env?: Readonly<Record<string, string>>
-  /** Called once after the installation; gets the folder. */
+  /** Called once with the folder, after the installation. */
   readonly prepare?: (folder: string) => unknown
-  /** Only one kid can serve it, which is never up. preforkd says so in a line like this. */
+  /**
+   * The warning that preforkd must log, for a program that only one kid can serve and that never
+   * comes up.
+   */
   readonly warning?: RegExp
   /** Warnings and errors in the log that the program itself causes. */
   readonly expected?: readonly RegExp[]
@@ -36,13 +42,13 @@ export interface Program {
 
 type Rest = Partial<Omit<Program, 'name' | 'file'>>
 
-/** One of `tried`. */
+/** A program in the `tried` folder. */
 function own(file: string, packages: readonly string[] = [], rest: Rest = {}): Program {
   const name = file.replace(/\.\w+$/, '')
   return { name, file: `tried/${file}`, packages, protocol: 'http', args: [], ...rest }
 }
 
-/** A command of a package. */
+/** The CLI of a package. */
 function command(name: string, file: string, args: readonly string[], rest: Rest = {}): Program {
   return { name, file: `node_modules/${file}`, packages: [name], protocol: 'http', args, ...rest }
 }

@@ -1,4 +1,7 @@
-/** Tries one program: starts it by preforkd, serves clients, reloads meanwhile, stops it, and looks whether anything is left. */
+/**
+ * Tests one program: starts it under preforkd, reloads it under load, stops it, and checks that
+ * nothing is left behind.
+ */
 
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
@@ -12,31 +15,33 @@ import { command, type Ready, Started } from '../harness/started.js'
 import { clientOf, type Protocol } from './clients.js'
 import type { Program } from './programs.js'
 
-/** At each port, and for each protocol: half of them keep their connection and half of them post, if they speak HTTP/1. */
+/**
+ * The number of clients per port and protocol. For HTTP/1, half use keep-alive and half send POSTs.
+ */
 const clients = 4
 /**
  * Those that keep their connection rest for up to so many milliseconds after each answer, so that
  * some are idle at any time. With a program that forks, all clients do.
  */
 const longestRest = 50
-/** How many answers there must be before each reload and after the last. */
+/** The number of responses to wait for before each reload, and after the last. */
 const answersBetween = 20
-/** How long, in milliseconds, a step may take: some programs take seconds to start. */
+/** Generous, because some programs take seconds to start. */
 const patience = 60_000
-/** After more losses than these the clients give up. */
+/** The clients give up after more losses than this. */
 const mostLosses = 5
 
 /** On a busy machine, a large program takes long enough for this warning. */
 const slowStart =
   /^kid \d+ is not up yet, because (its program has not called listen\(\)$|the workers)/
 
-/** What came of a program. */
+/** The result of testing one program. */
 export interface Tried {
   /** How many requests or connections the clients began. */
   readonly sent: number
-  /** How long, in milliseconds, each request or connection took that was served. */
+  /** The latency in milliseconds of each request or connection that was served. */
   readonly waits: readonly number[]
-  /** What was wrong, a sentence each. */
+  /** A description of each problem. */
   readonly wrong: readonly string[]
 }
 
@@ -81,8 +86,8 @@ export async function tryProgram(
   }
   const port = await freePorts(program.ports)
   const args = program.args.map((arg) => arg.replace('PORT', `${port}`))
-  // Some packages use what is deprecated, and Node.js would say so for each process. Vite ends with its input, unless CI is set.
-  // The package serve asks a registry for updates, and warns if it gets no answer.
+  // Silence deprecation warnings, which Node.js would print for every process. Vite exits on stdin
+  // EOF unless CI is set. The serve package checks a registry for updates and warns if that fails.
   const quiet = {
     ...{ NODE_ENV: 'production', NODE_NO_WARNINGS: '1', CI: 'true' },
     NO_UPDATE_CHECK: '1',
@@ -103,7 +108,7 @@ export async function tryProgram(
   }
   for (const { told, took = 0, how } of ledger.unexplained)
     wrong.push(`a client of ${told} was lost after ${Math.round(took)} ms: ${how}`)
-  // A server that cannot come up may complain as it likes.
+  // A server that is expected not to come up may log any warnings.
   const expected = program.warning === undefined ? [slowStart, ...(program.expected ?? [])] : [/^/]
   wrong.push(...(await wrongWithStop(server, expected)))
   return { sent: ledger.sent, waits: ledger.waits, wrong }
@@ -119,7 +124,7 @@ async function serve(
 ): Promise<void> {
   await server.ready()
   const places = placesOf(server.address(), folder, ports)
-  // The program may listen at the further ones only later.
+  // The program may open its additional ports later.
   for (const place of places) await server.listens(place)
   const load = createRequire(join(folder, 'package.json'))
   let isOver = false
@@ -174,7 +179,7 @@ async function serve(
   }
 }
 
-/** The first address of a program, and the ports behind it. */
+/** The program's first address, followed by its consecutive additional ports. */
 function placesOf(first: Place, folder: string, ports: number): Place[] {
   if (first.kind === 'unix') return [{ ...first, path: resolve(folder, first.path) }]
   return Array.from({ length: ports }, (_, i) => placeOf(first.port + i))

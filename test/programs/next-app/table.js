@@ -1,4 +1,4 @@
-// What /fast and /slow show: a table that is made for each request.
+// The table that /fast and /slow render for each request.
 import { createElement as h } from 'react'
 
 const numbers = Array.from({ length: 50 }, (_, number) => number)

@@ -1,6 +1,7 @@
-// Tries its port first, then listens, closes a second later and listens once more.
+// Probes its port, listens, closes a second later, and listens again.
 const { createServer } = require('node:http')
-// A server that closes ends idle connections, and in Node.js too that can cross with a request. So nobody keeps one.
+// Disable keep-alive: close() ends idle connections, which can race with a request in plain Node.js
+// too.
 const server = createServer((_request, response) =>
   response.setHeader('Connection', 'close').end('served'),
 )

@@ -1,4 +1,4 @@
-// The stand-alone server of Apollo.
+// Apollo's standalone server.
 import { ApolloServer } from '@apollo/server'
 import { startStandaloneServer } from '@apollo/server/standalone'
 

@@ -1,3 +1,3 @@
-// A server of `http` that closes when told to, and ends when all is over.
+// An HTTP server that calls close() on SIGTERM, and exits once it has drained.
 const server = require('node:http').createServer(require('./answer.cjs')).listen(process.env.PORT)
 process.on('SIGTERM', () => server.close(() => process.exit(0)))

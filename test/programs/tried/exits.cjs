@@ -1,3 +1,3 @@
-// A server of `http` whose process ends at once when told to.
+// An HTTP server that exits immediately on SIGTERM.
 require('./http.cjs')
 process.on('SIGTERM', () => process.exit(0))

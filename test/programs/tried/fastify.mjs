@@ -1,4 +1,4 @@
-// An app of Fastify, at its default: all addresses of localhost.
+// A Fastify app on its default host, which means all addresses of localhost.
 import fastify from 'fastify'
 
 const app = fastify()

@@ -1,6 +1,7 @@
-// An FTP server. The ports for its data are opened by each process itself.
+// An FTP server. Each process opens its own passive-mode data ports.
 const { FtpSrv } = require('ftp-srv')
-// It finds a free port, lets go of it and opens it again. If another process takes it meanwhile, the client gets no answer.
+// Give each process its own range: ftp-srv probes a port, closes it and reopens it, and the client
+// hangs if another process takes it in between.
 const first = 10_000 + 100 * require('node:cluster').worker.id
 const server = new FtpSrv({
   url: `ftp://127.0.0.1:${process.env.PORT}`,

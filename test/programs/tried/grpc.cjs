@@ -1,4 +1,4 @@
-// A gRPC server, without a file of its protocol.
+// A gRPC server with an inline service definition instead of a .proto file.
 const { Server, ServerCredentials } = require('@grpc/grpc-js')
 const service = {
   say: {

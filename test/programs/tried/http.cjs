@@ -1,2 +1,2 @@
-// A server of `http` that knows nothing of signals.
+// An HTTP server without any signal handling.
 require('node:http').createServer(require('./answer.cjs')).listen(process.env.PORT)

@@ -1,4 +1,4 @@
-// A server of `http2` that encrypts, and serves clients of HTTP/1 too.
+// An HTTP/2 server with TLS and HTTP/1 fallback.
 const { readFileSync } = require('node:fs')
 const pem = readFileSync('localhost.pem')
 require('node:http2')

@@ -1,4 +1,4 @@
-// A server of `http2` that does not encrypt.
+// A cleartext HTTP/2 server.
 require('node:http2')
   .createServer((_request, response) => setTimeout(() => response.end('served'), 5))
   .listen(process.env.PORT)

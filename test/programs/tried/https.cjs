@@ -1,4 +1,4 @@
-// A server of `https`.
+// An HTTPS server.
 const { readFileSync } = require('node:fs')
 const pem = readFileSync('localhost.pem')
 require('node:https')

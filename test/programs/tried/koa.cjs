@@ -1,4 +1,4 @@
-// An app of Koa.
+// A Koa app.
 const Koa = require('koa')
 const app = new Koa()
 app.use(async (context) => {

@@ -1,2 +1,2 @@
-// Listens only after a second and a half.
+// Starts listening only after 1.5 seconds.
 setTimeout(() => require('./http.cjs'), 1_500)

@@ -1,4 +1,4 @@
-// An app of NestJS that ends by its own hooks. Decorators are called, since this is no TypeScript.
+// A NestJS app with shutdown hooks. Decorators are called as functions, because this is plain JS.
 require('reflect-metadata')
 const { Controller, Get, Module } = require('@nestjs/common')
 const { NestFactory } = require('@nestjs/core')

@@ -1,4 +1,4 @@
-// A server of `net` that greets its clients and returns what they send.
+// A TCP server that sends a greeting and then echoes.
 require('node:net')
   .createServer((socket) => {
     socket.on('error', () => {})

@@ -1,4 +1,4 @@
-// An app of Polka.
+// A Polka app.
 require('polka')()
   .get('/', (_request, response) => response.end('served'))
   .listen(process.env.PORT)

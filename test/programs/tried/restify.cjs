@@ -1,4 +1,4 @@
-// A server of restify.
+// A restify server.
 const server = require('restify').createServer()
 server.get('/', (_request, response, next) => {
   response.sendRaw(200, 'served')

@@ -1,4 +1,4 @@
-// Socket.IO, by WebSocket alone: polling would need all requests of a client in one process.
+// Socket.IO with only the WebSocket transport, because polling would need sticky sessions.
 const { Server } = require('socket.io')
 new Server(Number(process.env.PORT), { transports: ['websocket'] }).on('connection', (socket) => {
   socket.on('echo', (said, answer) => answer(said))

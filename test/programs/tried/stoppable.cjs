@@ -1,4 +1,4 @@
-// A server that stoppable ends.
+// A server that shuts down gracefully with the stoppable package.
 const { createServer } = require('node:http')
 const stoppable = require('stoppable')
 const server = createServer((_request, response) => setTimeout(() => response.end('served'), 5))

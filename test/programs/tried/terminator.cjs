@@ -1,4 +1,4 @@
-// A server that http-terminator ends.
+// A server that shuts down gracefully with http-terminator.
 const { createServer } = require('node:http')
 const { createHttpTerminator } = require('http-terminator')
 const server = createServer((_request, response) => setTimeout(() => response.end('served'), 5))

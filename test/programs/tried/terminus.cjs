@@ -1,4 +1,4 @@
-// A server that terminus ends.
+// A server that shuts down gracefully with terminus.
 const { createServer } = require('node:http')
 const { createTerminus } = require('@godaddy/terminus')
 const server = createServer((_request, response) => setTimeout(() => response.end('served'), 5))

@@ -1,4 +1,4 @@
-// A server of `tls` that greets its clients and returns what they send.
+// A TLS server that sends a greeting and then echoes.
 const { readFileSync } = require('node:fs')
 const pem = readFileSync('localhost.pem')
 require('node:tls')

@@ -1,4 +1,4 @@
-// Listens on two ports, on the second a moment later.
+// Listens on one port, and on a second port 200 ms later.
 const { createServer } = require('node:http')
 const answer = require('./answer.cjs')
 createServer(answer).listen(process.env.PORT)

@@ -1,4 +1,4 @@
-// Has a socket for datagrams beside its server.
+// Binds a UDP socket in addition to its HTTP server.
 require('node:dgram')
   .createSocket('udp4')
   .bind(0, () => require('./http.cjs'))

@@ -1,4 +1,4 @@
-// A WebSocket server that returns what it gets, beside event streams and plain answers. It says goodbye when it must end.
+// A WebSocket echo server, plus event streams and plain HTTP. Closes all cleanly on SIGTERM.
 const { createServer } = require('node:http')
 const { WebSocketServer } = require('ws')
 const answer = require('./answer.cjs')

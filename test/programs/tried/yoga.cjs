@@ -1,4 +1,4 @@
-// GraphQL Yoga in a server of Node.js.
+// GraphQL Yoga on a node:http server.
 const { createServer } = require('node:http')
 const { createSchema, createYoga } = require('graphql-yoga')
 const schema = createSchema({

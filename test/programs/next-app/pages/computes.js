@@ -1,4 +1,4 @@
-// The page of the overload bench: waits for a query, then renders a long list for each request.
+// The page of the overload benchmark: waits for a query, then renders a long list.
 import { createElement as h } from 'react'
 
 const price = new Intl.NumberFormat('en-US', { style: 'currency', currency: 'USD' })

@@ -4,7 +4,7 @@ export { Table as default } from '../table'
 
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 
-/** Blocks its process for 50 ms, as `/slow` of the other apps. */
+/** Blocks the process for 50 ms, like `/slow` in the other apps. */
 export const getServerSideProps = () => {
   Atomics.wait(nobody, 0, 0, 50)
   return props()
