@@ -1,9 +1,9 @@
-/** The numbers and names of the wire are public: changing one is a new protocol version. */
+/** The protocol's constants are public: changing one requires a new protocol version. */
 
 import t from 'tap'
 import * as limits from '../../src/protocol/limits.js'
 
-t.test('version 1 is what docs/protocol.md says', async (t) => {
+t.test('protocol constants: version 1 matches docs/protocol.md', async (t) => {
   t.strictSame(
     { ...limits, environmentNames: { ...limits.environmentNames } },
     {

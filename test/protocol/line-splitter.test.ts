@@ -1,11 +1,13 @@
-/** The line splitter: whatever way the bytes arrive, the same lines come out, none too long. */
+/**
+ * Tests that LineSplitter delivers the same lines however the bytes are chunked, and none too long.
+ */
 
 import t from 'tap'
 import { MAX_LINE } from '../../src/protocol/limits.js'
 import { LineSplitter } from '../../src/protocol/line-splitter.js'
 import fc from '../fast-check.js'
 
-/** What came of feeding these pieces one after another. */
+/** The result of feeding these chunks in order. */
 function split(pieces: readonly Uint8Array[]): { lines: string[]; tooLong: number } {
   const out = { lines: [] as string[], tooLong: 0 }
   const splitter = new LineSplitter(
@@ -14,7 +16,7 @@ function split(pieces: readonly Uint8Array[]): { lines: string[]; tooLong: numbe
       out.tooLong++
     },
   )
-  // One buffer for all reads, overwritten each time, as a real reader would have.
+  // Reuse and overwrite one buffer, as a real reader does.
   const buffer = Buffer.alloc(4096, '\n')
   for (const piece of pieces) {
     buffer.fill('\n')
@@ -26,7 +28,7 @@ function split(pieces: readonly Uint8Array[]): { lines: string[]; tooLong: numbe
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 
-/** The plain truth to compare with: cut at newlines, stop at the first line that is too long. */
+/** The reference implementation: split at newlines, and stop at the first line that is too long. */
 function expectedOf(whole: Buffer): { lines: string[]; tooLong: number } {
   const parts = whole.toString('latin1').split('\n')
   const rest = parts.pop() as string
@@ -35,34 +37,37 @@ function expectedOf(whole: Buffer): { lines: string[]; tooLong: number } {
   return { lines: parts, tooLong: rest.length >= MAX_LINE ? 1 : 0 }
 }
 
-t.test('a line of 64 bytes with its newline passes, one of 65 does not', async (t) => {
+t.test('LineSplitter: accepts a line of 64 bytes including its newline, but not 65', async (t) => {
   const fits = 'x'.repeat(MAX_LINE - 1)
   t.strictSame(split([bytes(`${fits}\n`)]), { lines: [fits], tooLong: 0 })
   t.strictSame(split([bytes(fits), bytes('\n')]), { lines: [fits], tooLong: 0 })
   t.strictSame(split([bytes(`a\n${fits}x\nb\n`), bytes('c\n')]), { lines: ['a'], tooLong: 1 })
 })
 
-t.test('a line without end is reported as soon as it cannot fit, and once', async (t) => {
+t.test('LineSplitter: reports an unterminated line once, as soon as it cannot fit', async (t) => {
   t.strictSame(split([bytes('x'.repeat(MAX_LINE))]), { lines: [], tooLong: 1 })
   t.strictSame(split(Array.from({ length: 1_000 }, () => bytes('xxx'))), { lines: [], tooLong: 1 })
 })
 
-t.test('once stopped, from within a line too, nothing more is delivered', async (t) => {
-  const lines: string[] = []
-  const splitter = new LineSplitter(
-    (line) => {
-      lines.push(line)
-      if (line === 'b') splitter.stop()
-    },
-    () => t.fail('not too long'),
-  )
-  splitter.feed(bytes('a\nb\nc\n'))
-  splitter.feed(bytes('d\n'))
-  splitter.feed(bytes('x'.repeat(MAX_LINE)))
-  t.strictSame(lines, ['a', 'b'])
-})
+t.test(
+  'LineSplitter: delivers nothing after stop(), even if that is called from onLine',
+  async (t) => {
+    const lines: string[] = []
+    const splitter = new LineSplitter(
+      (line) => {
+        lines.push(line)
+        if (line === 'b') splitter.stop()
+      },
+      () => t.fail('not too long'),
+    )
+    splitter.feed(bytes('a\nb\nc\n'))
+    splitter.feed(bytes('d\n'))
+    splitter.feed(bytes('x'.repeat(MAX_LINE)))
+    t.strictSame(lines, ['a', 'b'])
+  },
+)
 
-t.test('any bytes cut in any way give the same lines, and none longer than allowed', async () => {
+t.test('LineSplitter: any chunking of any bytes gives the same lines, none too long', async () => {
   const line = fc.string({ unit: 'binary-ascii', maxLength: 70 })
   const whole = fc.oneof(
     fc.array(line, { maxLength: 12 }).map((lines) => bytes(lines.join('\n'))),

@@ -1,4 +1,4 @@
-/** The lines of the wire: round trips, strictness, and what a log is told of a bad one. */
+/** Tests protocol lines: round trips, strict parsing, and the error messages for invalid lines. */
 
 import assert from 'node:assert/strict'
 import t from 'tap'
@@ -11,16 +11,16 @@ import fc from '../fast-check.js'
 const bare = (line: string): string => line.slice(0, -1)
 
 const seq = fc.oneof(fc.nat({ max: 100_000 }), fc.maxSafeNat(), fc.constantFrom(0, MAX_SEQ))
-/** Where no order 0 is meant. */
+/** For lines in which order 0 is not allowed. */
 const orderSeq = seq.map((number) => Math.max(1, number))
 const least0 = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_COUNT }))
 const least1 = fc.oneof(fc.integer({ min: 1, max: 10 }), fc.integer({ min: 1, max: MAX_COUNT }))
 const yes = fc.constant(true)
 const code = fc.stringMatching(/^E[A-Z0-9]{1,15}$/)
-/** Printable text that fits whatever stands before it. */
+/** Printable text that fits after any prefix. */
 const text = fc.stringMatching(/^[!-~][ -~]{0,36}$/)
 
-/** Plain objects, as the parsers make them. */
+/** Generates plain objects, like those that the parsers return. */
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>
 
@@ -45,7 +45,7 @@ const status: fc.Arbitrary<Status> = fc.oneof(
   record({ type: fc.constant('reported'), count: least0 }),
 ) as fc.Arbitrary<Status>
 
-/** Commands without numbers. */
+/** The commands without arguments. */
 const words = [
   ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
   ...(['unpark', 'interrupt', 'closing', 'hurry', 'rebalance'] as const),
@@ -61,7 +61,9 @@ const command = fc.oneof(
   ...words.map((type) => record({ type: fc.constant(type) })),
 )
 
-/** A good line with some characters replaced, inserted or dropped: what a careless kid writes. */
+/**
+ * A valid line with some characters replaced, inserted or dropped, as a buggy kid might write it.
+ */
 function mutated(line: fc.Arbitrary<string>): fc.Arbitrary<string> {
   const char = fc.constantFrom(...' 0123456789-+.eE_\0\t\r\nxé')
   const edit = fc.record({ at: fc.nat({ max: MAX_LINE }), drop: fc.nat({ max: 2 }), put: char })
@@ -76,7 +78,7 @@ function mutated(line: fc.Arbitrary<string>): fc.Arbitrary<string> {
     )
 }
 
-t.test('every status is written as the design has it', async (t) => {
+t.test('formatStatus: writes every status as documented', async (t) => {
   t.equal(formatStatus({ type: 'idle', slots: 8 }), 'idle 8\n')
   t.equal(formatStatus({ type: 'idle', slots: 8, next: true }), 'idle 8 next\n')
   t.equal(formatStatus({ type: 'idle', slots: 8, clients: true }), 'idle 8 clients\n')
@@ -105,14 +107,14 @@ t.test('every status is written as the design has it', async (t) => {
   t.equal(formatStatus({ type: 'label', seq: 17, text: 'GET /' }), 'label 17 GET /\n')
 })
 
-t.test('every command is written as the design has it', async (t) => {
+t.test('formatCommand: writes every command as documented', async (t) => {
   const order = { seq: 17, listener: 0, count: 3 }
   t.equal(formatCommand({ type: 'accept', ...order }), 'accept 17 0 3\n')
   t.equal(formatCommand({ type: 'next', ...order }), 'next 17 0 3\n')
   for (const type of words) t.equal(formatCommand({ type }), `${type}\n`)
 })
 
-t.test('what is written is read back the same and fits a line', async () => {
+t.test('protocol lines: round-trip, and stay within the maximum length', async () => {
   fc.assert(
     fc.property(status, command, (said, ordered) => {
       const [up, down] = [formatStatus(said), formatCommand(ordered)]
@@ -126,7 +128,7 @@ t.test('what is written is read back the same and fits a line', async () => {
 const label = 'is not "label SEQ TEXT" in printable ASCII'
 const leaving = 'is not "leaving REASON" in printable ASCII'
 
-/** What is said of a bad status, and the lines of which it is said. */
+/** Each error message, with the invalid statuses that cause it. */
 const bad: Readonly<Record<string, readonly string[]>> = {
   'is not a valid protocol line': [
     ...['', 'idle', 'IDLE 1', ' idle 1', 'ready 1', 'shutdown', 'shutdown later'],
@@ -168,7 +170,7 @@ const bad: Readonly<Record<string, readonly string[]>> = {
   [label]: ['label 1', 'label 1 ', 'label 1  x', 'label x y'],
 }
 
-t.test('a bad status is refused in a sentence that can be logged', async (t) => {
+t.test('parseStatus: rejects an invalid line with a message that is safe to log', async (t) => {
   for (const [why, lines] of Object.entries(bad)) {
     for (const line of lines) t.equal(parseStatus(line), `"${line}" ${why}`)
   }
@@ -180,7 +182,7 @@ t.test('a bad status is refused in a sentence that can be logged', async (t) => 
   )
 })
 
-t.test('a command that is unknown or malformed is unknown, for a kid to ignore', async (t) => {
+t.test('parseCommand: returns `unknown` for an unknown or malformed command', async (t) => {
   for (const line of [
     '',
     'leave now',
@@ -214,7 +216,7 @@ t.test('a command that is unknown or malformed is unknown, for a kid to ignore',
   }
 })
 
-t.test('a mutated line is refused or canonical: there is one way to write each', async (t) => {
+t.test('protocol lines: a mutated line is either rejected or canonical', async (t) => {
   let accepted = 0
   fc.assert(
     fc.property(mutated(status.map((sent) => bare(formatStatus(sent)))), (line) => {
@@ -232,10 +234,10 @@ t.test('a mutated line is refused or canonical: there is one way to write each',
     }),
     { numRuns: 5_000 },
   )
-  t.ok(accepted > 500, 'both cases were met')
+  t.ok(accepted > 500, 'enough mutated lines were valid')
 })
 
-t.test('a reason and a label are made to fit whatever they are', async (t) => {
+t.test('formatStatus: makes any reason or label fit into a line', async (t) => {
   t.equal(formatStatus({ type: 'leaving', reason: '' }), 'leaving -\n')
   t.equal(formatStatus({ type: 'leaving', reason: '  a\nb\té😀  c' }), 'leaving a?b???  c\n')
   t.equal(formatStatus({ type: 'leaving', reason: 'x'.repeat(500) }), `leaving ${'x'.repeat(55)}\n`)
@@ -258,13 +260,13 @@ t.test('a reason and a label are made to fit whatever they are', async (t) => {
   )
 })
 
-t.test('an errno without a name is still answered', async (t) => {
+t.test('formatStatus: an errno without a valid name becomes EUNKNOWN', async (t) => {
   for (const code of ['UNKNOWN', '', 'EMFILE\n', 'Unknown system error -999']) {
     t.equal(formatStatus({ type: 'failed', seq: 1, count: 0, code: code }), 'failed 1 0 EUNKNOWN\n')
   }
 })
 
-t.test('our own wrong numbers are a defect, never a line', async (t) => {
+t.test('protocol lines: formatting an out-of-range number throws InternalError', async (t) => {
   const order = { type: 'accept', seq: 1, listener: 0, count: 1 }
   for (const [good, field, least, most] of [
     [order, 'seq', 0, MAX_SEQ],

@@ -1,4 +1,7 @@
-/** Settings of kids from parents of other releases: files are replaced under a server that runs. */
+/**
+ * Tests kid settings from parents of other releases, whose files were replaced while they were
+ * running.
+ */
 
 import { test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
@@ -9,13 +12,13 @@ import { decodeKidSettings as decodeWith } from '../../src/protocol/read-kid-set
 
 const decodeKidSettings = (text: string, env = {}) => decodeWith(text, env)
 
-test('settings are read as they were written, with and without a version', async (t) => {
+test('kid settings: round-trip, with and without a version', async (t) => {
   const settings = { serves: { kind: 'program', command: 'cat' }, slots: 3, given: [], parent: 7 }
   t.match(decodeKidSettings(encodeKidSettings(settings as unknown as KidSettings)), settings)
   t.match(decodeKidSettings(JSON.stringify(settings)), settings)
 })
 
-/** What the first release says to a kid of a handler for HTTP, without any option. */
+/** The settings that the first release sends for an HTTP handler with default options. */
 const ofFirstRelease = {
   ...{ waitReady: 'off', blocking: 'off', slots: 1, lateAfter: 5, stopTimeout: 30_000 },
   ...{ firstByteTimeout: 30_000, headersTimeout: 10_000, requestTimeout: 60_000 },
@@ -27,7 +30,7 @@ const ofFirstRelease = {
   ...{ renews: false, undumpable: false, parent: 7 },
 }
 
-test('nothing is missing in those of the first release', async (t) => {
+test('kid settings: those of the first release get a value for every current key', async (t) => {
   const options = parseOptions({ handler: '/h.js', protocol: 'http' })
   const numbers = { number: 1, index: 0, generation: 1 }
   const kid = { options, listeners: [], numbers, files: [] }
@@ -40,14 +43,14 @@ test('nothing is missing in those of the first release', async (t) => {
 
 const limits = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 
-test('parents that do not say which limits were given mean all of them', async (t) => {
+test('kid settings: without `given`, all request limits count as explicitly set', async (t) => {
   const given = (settings: object) =>
     decodeKidSettings(JSON.stringify({ serves: { kind: 'handler' }, ...settings })).given
   t.strictSame(given({ keepAliveGiven: false }), limits)
   t.strictSame(given({ keepAliveGiven: true }), [...limits, 'keepAliveTimeout'])
 })
 
-test('those of November 2026 are understood', async (t) => {
+test('kid settings: the format of November 2026 is converted', async (t) => {
   const common = { protocol: 'http', slots: 2, maxDetached: 9, undumpable: false, yields: true }
   const decode = (more: object) =>
     decodeKidSettings(JSON.stringify({ ...common, logLevel: 'warn', parent: 7, ...more }))
@@ -58,7 +61,7 @@ test('those of November 2026 are understood', async (t) => {
     scheduling: 'batch',
     proxyProtocol: 'off',
     sharesGroup: true,
-    // It did not say who had set them, so all of them count.
+    // That format did not record which limits were set, so all of them count.
     ...{ given: limits.concat('keepAliveTimeout'), keepAliveGiven: true, renews: false },
   })
   t.match(decode({ program: ['cat', '-n'], trustedProxies: ['10.0.0.0/8'] }), {
@@ -68,7 +71,7 @@ test('those of November 2026 are understood', async (t) => {
   })
 })
 
-test('the descriptors of parents that do not name them are found by their order', async (t) => {
+test('kid settings: fds that the parent does not name are inferred from their order', async (t) => {
   const env = {
     ...{ PREFORKD_STATUS_FD: '5' },
     ...{ PREFORKD_MESSAGES_IN_FD: '9', PREFORKD_MESSAGES_OUT_FD: '10' },
@@ -80,10 +83,14 @@ test('the descriptors of parents that do not name them are found by their order'
   t.match(read({ watch: [], tlsListeners: [0] }), { loadedFd: 6, certificatesFd: 7 })
   const all = { ...watched, cardFd: 8, messages: 'on', tlsListeners: [0] }
   t.match(read(all), { cardFd: 8, messagesInFd: 9, messagesOutFd: 10, certificatesFd: 11 })
-  t.match(read({ ...all, certificatesFd: 20 }), { certificatesFd: 20 }, 'what is named counts')
+  t.match(
+    read({ ...all, certificatesFd: 20 }),
+    { certificatesFd: 20 },
+    'an explicit fd takes precedence',
+  )
 })
 
-test('those of a later release are refused', async (t) => {
+test('kid settings: those from a later release are rejected', async (t) => {
   t.throws(() => decodeKidSettings('{"version":1000}'), {
     name: 'KidError',
     message: /replaced by an earlier release/,
