@@ -1,4 +1,7 @@
-/** The features of kids: which kids have one, and where it is. To leave one out, delete its line and its folder. */
+/**
+ * The registry of kid features: a condition and a lazy import for each. To remove one, delete its
+ * line and its folder.
+ */
 
 import type { KnownFeature } from '../kid/life/live.js'
 import type { KidSettings } from '../protocol/kid-settings.js'
@@ -8,7 +11,7 @@ const speaks =
   ({ serves }: KidSettings) =>
     serves.kind === 'handler' && protocols.includes(serves.protocol)
 
-/** They begin in this order. */
+/** Features attach in this order. */
 export const inKids: readonly KnownFeature[] = [
   [({ preload }) => preload !== 'off', () => import('./preload/in-kids.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./watch/in-kids.js')],

@@ -1,4 +1,7 @@
-/** The features of the parent: each attaches itself when it is loaded. To leave one out, delete its line and its folder. */
+/**
+ * Imports the parent's features, each of which attaches itself on load. To remove one, delete its
+ * line and its folder.
+ */
 
 import './options.js'
 import './service/in-parent.js'

@@ -1,4 +1,7 @@
-/** The options of features. This takes the command less time to load than the features. To leave one out, delete its line. */
+/**
+ * Imports only the features' options, which loads faster than the features themselves. To remove
+ * one, delete its line.
+ */
 
 import './service/options.js'
 import './logs/options.js'
