@@ -1,11 +1,12 @@
-/** The lines from the parent to a kid: orders and notices. The parent writes them, the kid parses them. */
+/** Formats and parses commands: the lines from the parent to a kid. */
 
 import { check, end, number } from './fields.js'
 import { MAX_COUNT, MAX_SEQ } from './limits.js'
 
 /**
- * An order to accept up to `count` connections. `next`: for the next free slots of a kid that has
- * said so in `idle`. `queue`: without slots, for a kid that has said `queues`; they begin parked.
+ * An order to accept up to `count` connections. `next` is a standing order, for a kid that listed
+ * `next` in `idle`. `queue` needs no slots and is for a kid that sent `queues`; its connections
+ * start out parked.
  */
 export interface OrderCommand {
   type: 'accept' | 'next' | 'queue'
@@ -15,31 +16,37 @@ export interface OrderCommand {
 }
 
 /**
- * Commands of one word:
+ * The one-word commands:
  *
- * - `leave`: close the listeners, finish and exit.
- * - `pressure`: connections wait, and no kid has a free slot.
- * - `ping`: say `pong`, to show that the event loop turns.
- * - `report`: say who the clients are, and what the detached connections do.
- * - `room`: other kids have had free slots for a while, while requests waited in this kid.
- * - `unpark`: end parked connections at once, without drainGrace.
- * - `interrupt`: somebody has typed Control-C. Only for our own kids. A kid has a session of its own, so it passes that on to
- *   the programs that its handler has started, when it ends.
- * - `hurry`: the server stops, so a kid that leaves has `stopTimeout`, and not `leaveTimeout`. Only for our own kids.
- * - `rebalance`: the next few responses are to be the last of their connections, so that a canary
- *   gets its share of the requests. Only for our own kids.
- * - `closing`: the server will stop soon, so each response is to be the last of its connection. Only for our own kids.
- * - `lifo`, `fifo`: clients are giving up, so serve the newest request first; or that is over.
+ * - `leave`: close the listeners, finish the open connections and exit.
+ * - `pressure`: connections are waiting, and no kid has a free slot.
+ * - `ping`: answer `pong`, to show that the event loop is turning.
+ * - `report`: list the clients and the detached connections.
+ * - `room`: other kids have had free slots for a while, although requests waited in this kid.
+ * - `unpark`: close parked connections now, without drainGrace.
+ * - `lifo`, `fifo`: start or stop serving the newest request first, because clients are giving up.
+ *
+ * Only for preforkd's own kids:
+ *
+ * - `interrupt`: the user pressed Ctrl-C. A kid has its own session, so on exit it forwards the
+ *   signal to the processes that its handler started.
+ * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
+ * - `rebalance`: close the connection after each of the next few responses, so that a canary gets
+ *   its share of the requests.
+ * - `closing`: the server will stop soon, so close each connection after its response.
  */
 const words = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
   ...(['closing', 'hurry', 'rebalance', 'lifo', 'fifo'] as const),
 ] as const
 
-/** What the parent tells a kid. */
+/** A command from the parent to a kid. */
 export type Command = OrderCommand | { type: (typeof words)[number] }
 
-/** Parses a line from the parent, without its newline. A kid ignores what is `unknown`: it may be of a later version. */
+/**
+ * Parses a command line, without its newline. A kid ignores an `unknown` one, which may be from a
+ * later version.
+ */
 export function parseCommand(line: string): Command | { type: 'unknown' } {
   const type = orderTypeOf(line)
   if (type !== undefined) {
@@ -57,7 +64,7 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
   return line.startsWith('queue ') ? 'queue' : undefined
 }
 
-/** The line of a command. Throws InternalError for a number that no line may have. */
+/** Formats a command as a line. Throws InternalError for a number that is out of range. */
 export function formatCommand(command: Command): string {
   if (!('seq' in command)) return `${command.type}\n`
   const { type, seq, listener, count } = command

@@ -1,24 +1,25 @@
-/** The words of a protocol line: reads and writes numbers and free text; used for both directions. */
+/** Reads and writes the fields of a protocol line (numbers and free text), for both directions. */
 
 import { InternalError } from '../errors.js'
 import { MAX_LINE } from './limits.js'
 
 const SPACE = 32
 const ZERO = 48
-/** The digits of MAX_SEQ. A longer number would lose precision before it could be compared. */
+/** The number of digits in MAX_SEQ. A longer number would lose precision before the range check. */
 const MAX_DIGITS = 16
 const PRINTABLE = /^[\x21-\x7e][\x20-\x7e]*$/
 const UNPRINTABLE = /[^\x20-\x7e]/gu
 
 /**
- * Where the last number ended: before the end of the line if more follows. A second result of `number`, without making an object for
- * it.
+ * The offset at which the last number ended. This is a second result of `readNumber`, which avoids
+ * allocating an object.
  */
 export let end = 0
 
 /**
- * Reads a decimal number of `line` from `at` to the next space or the end. Returns -1 if it is not written in the one right
- * way. A loop, because the most frequent lines take 56 ns to parse this way and 93 ns with one regex (Node 20).
+ * Reads a decimal number from offset `at` to the next space or the end of the line. Returns -1
+ * unless it is in canonical form and at most `max`. A loop parses the most frequent lines in 56 ns,
+ * and a regex in 93 ns (Node 20).
  */
 export function number(line: string, at: number, max: number): number {
   let value = 0
@@ -36,13 +37,15 @@ export function number(line: string, at: number, max: number): number {
   return digits === 0 || digits > MAX_DIGITS || leadingZero || value > max ? -1 : value
 }
 
-/** The text of a line from `at`; undefined if it is empty, unprintable or begins with a space. */
+/**
+ * Reads the rest of a line from `at`; undefined if it is empty, unprintable or starts with a space.
+ */
 export function text(line: string, at: number): string | undefined {
   const rest = line.slice(at)
   return PRINTABLE.test(rest) ? rest : undefined
 }
 
-/** Makes any line safe and short for the log: quoted, cut, and with unprintable characters escaped. */
+/** Makes any line safe for the log: truncated, quoted, and with unprintable characters escaped. */
 export function quoteLine(line: string): string {
   const cut = line.length < MAX_LINE ? line : `${line.slice(0, MAX_LINE - 4)}...`
   const safe = cut.replace(/[^\x20-\x7e]|["\\]/g, (char) => {
@@ -55,13 +58,13 @@ export function quoteLine(line: string): string {
   return `"${safe}"`
 }
 
-/** Checks our own numbers too, because the parent would kill a healthy kid for a wrong one. */
+/** Validates an outgoing number, because the parent would kill a healthy kid for an invalid one. */
 export function check(value: number, least: number, most: number): number {
   if (Number.isInteger(value) && value >= least && value <= most) return value
   throw new InternalError(`${value} in a protocol line is outside the range ${least} to ${most}`)
 }
 
-/** Makes free text fit `room` bytes of a line: printable, not empty, cut. */
+/** Makes free text valid for a line: printable, not empty, and at most `maxBytes` long. */
 export function fit(free: string, room: number): string {
   const printable = free.trimStart().slice(0, room).replace(UNPRINTABLE, '?')
   return printable === '' ? '-' : printable

@@ -1,4 +1,7 @@
-/** What the parent tells preforkd's own kids beyond the public protocol. Written at spawn, read once when the kid starts. */
+/**
+ * The settings that preforkd's own kids get in addition to the public protocol, through an
+ * environment variable.
+ */
 
 import type { NamesReadBy, Options } from '../options/registry.js'
 import type { OwnServes } from '../options/serves.js'
@@ -6,7 +9,7 @@ import type { OwnServes } from '../options/serves.js'
 /** The environment variable that holds the settings as JSON. Kids in other languages do not need it. */
 export const kidSettingsName = 'PREFORKD_KID_SETTINGS'
 
-/** The launcher sets this to the number of the kid, for programs that require it (sd_listen_fds). */
+/** The launcher sets this variable to the kid's pid, which sd_listen_fds() requires. */
 export const launcherPid = 'LISTEN_PID'
 
 /** A primary of node:cluster sets this to its pid for the workers that it forks as kids. */
@@ -15,31 +18,44 @@ export const primaryPidName = 'PREFORKD_PRIMARY_PID'
 /** `process` has the symbol of this name if the app's entry was given to the CommonJS loader. */
 export const commonJsEntryMark = 'preforkd.commonJsEntry'
 
-/** The options that our own kid reads, and what else it needs: features add to this type. Durations are in milliseconds. undefined: it is off. */
+/**
+ * The options that our own kid reads, plus derived values; features extend this type. Durations are
+ * in milliseconds, and undefined means off.
+ */
 export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly blocking: 'on' | 'off'
   readonly proxyProtocol: 'off' | 'required'
-  /** A handler module, or a command run for each connection. */
+  /** A handler module, an app, or a command that is run for each connection. */
   readonly serves: OwnServes
-  /** The options that were given. The default of some limits depends on the app. */
+  /** The options that were set explicitly. The default of some limits depends on the app. */
   readonly given: readonly string[]
-  /** False for a program that works on queues or by timers. Parents of earlier releases do not say it. */
+  /** False for a queue worker or timer process. Parents of earlier releases omit it. */
   readonly hasClients?: boolean
-  /** Kids of earlier releases read this in place of `given`: whether keepAliveTimeout is there. */
+  /** Whether keepAliveTimeout was set. Kids of earlier releases read this instead of `given`. */
   readonly keepAliveGiven: boolean
-  /** Set only if the kid itself ends such connections: with several slots, or if it runs programs. */
+  /**
+   * Set only if the kid enforces the timeout itself: with several slots, or if it runs programs.
+   */
   readonly connectionTimeout: number | undefined
-  /** `connectionTimeout`, if the parent ends such connections by killing the kid. */
+  /** `connectionTimeout`, if the parent enforces it by killing the kid. */
   readonly killedAfter?: number | undefined
-  /** Whether a limit starts again with each request of a connection. Then the parent must hear when a request begins. */
+  /**
+   * Whether the timeout restarts with each request on a connection. If so, the kid must report each
+   * request.
+   */
   readonly renews: boolean
-  /** How long a slot is kept for an order. */
+  /** How long a slot is reserved for an order. */
   readonly lateAfter: number
-  /** Whether to forbid tracing by processes of the same user, and core files. */
+  /** Whether to forbid core dumps, and ptrace by processes of the same user. */
   readonly undumpable: boolean
-  /** Only if the parent is older than sessions for kids: its kids are in the process group of whoever has started it. */
+  /**
+   * Set only by early parents that gave kids no session of their own, so that they share its
+   * process group.
+   */
   readonly sharesGroup?: boolean
-  /** The parent's pid. If the kid finds another parent, its own has died and another process has adopted it. */
+  /**
+   * The parent's pid. If the kid's ppid differs, the parent has died and the kid was reparented.
+   */
   readonly parent: number
   /** Only for a kid that may fork, and for its workers: the pipes for requests and for replies. */
   readonly unitPipes?: readonly [request: number, reply: number]
@@ -53,18 +69,18 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly firstListenerFd?: number | undefined
 }
 
-/** Returns the text that the title of each process of a server begins with. */
+/** The prefix of the process titles of a server. */
 export function titleOf(name: string | undefined): string {
   return name === undefined ? 'preforkd' : `preforkd ${name}`
 }
 
-/** The form of the settings. Where none is written, it is 1. */
+/** The format version of the settings. Settings without a version are version 1. */
 export const settingsVersion = 1
 
-/** Writes the settings for the environment. */
+/** Serializes the settings for the environment variable. */
 export function encodeKidSettings(settings: object): string {
   return JSON.stringify({ version: settingsVersion, ...settings })
 }
 
-/** A kid that cannot start says why in a line that begins with this, among its other output. */
+/** The prefix of the stderr line in which a kid explains why it cannot start. */
 export const whyMark = 'preforkd kid: '

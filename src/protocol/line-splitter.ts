@@ -1,20 +1,23 @@
-/** Cuts the bytes of a pipe into lines. Parent and kid feed it with the bytes of each read. */
+/** Splits the data from a pipe into protocol lines. Used by the parent and by kids. */
 
 import { MAX_LINE } from './limits.js'
 
-/** Gets one line, without its newline. Bytes above 127 become Latin-1 characters, whatever they were. */
+/** Receives one line, without its newline. Bytes above 127 are decoded as Latin-1. */
 export type OnLine = (line: string) => void
 
 const NEWLINE = '\n'
 
 /**
- * Keeps only an incomplete line between feeds. After a line of more than `MAX_LINE` bytes it stops: it calls `onTooLong`
- * once, after the good lines before it, and ignores every later byte.
+ * Buffers only an incomplete line between feeds. A line longer than `MAX_LINE_BYTES` stops it: it
+ * delivers the valid lines before it, calls `onTooLong` once, and ignores all later data.
  */
 export class LineSplitter {
   readonly #onLine: OnLine
   readonly #onTooLong: () => void
-  /** The incomplete line of the last feed. Always shorter than MAX_LINE and without a newline. */
+  /**
+   * The incomplete line from the last feed. Always shorter than MAX_LINE_BYTES, and without a
+   * newline.
+   */
   #half = ''
   #stopped = false
 
@@ -23,17 +26,23 @@ export class LineSplitter {
     this.#onTooLong = onTooLong
   }
 
-  /** Delivers no more lines, not even those of the feed in progress. Called when the kid is to be killed. */
+  /**
+   * Stops delivering lines, even from the current feed. Called when the kid is about to be killed.
+   */
   stop(): void {
     this.#stopped = true
     this.#half = ''
   }
 
-  /** Takes the first `length` bytes. The buffer may be reused afterwards. Must not be called from `onLine`. */
+  /**
+   * Consumes the first `length` bytes. The buffer may be reused afterwards. Must not be called from
+   * `onLine`.
+   */
   feed(bytes: Buffer, length: number = bytes.length): void {
     if (this.#stopped || length === 0) return
-    // One string for the whole read, then slices of it. Two lines with their parsing take 105 ns a line this way, 129 ns
-    // with one string a line, and 211 ns character by character (Node 20).
+    // Decode the whole read once, then slice it. For two lines, including parsing, that takes 105
+    // ns per line, against 129 ns with one string per line and 211 ns character by character (Node
+    // 20).
     const fed = bytes.toString('latin1', 0, length)
     const text = this.#half === '' ? fed : this.#half + fed
     this.#half = ''
@@ -50,7 +59,7 @@ export class LineSplitter {
       start = end + 1
     }
     if (start === text.length) return
-    // The line is too long as soon as there is no room for its newline. So the kept text stays short, whatever comes.
+    // Reject the line as soon as its newline cannot fit, which bounds the buffered text.
     if (text.length - start >= MAX_LINE) this.#tooLong()
     else this.#half = text.slice(start)
   }

@@ -1,13 +1,16 @@
-/** Reads the settings of a kid, once, when it starts. A parent of an earlier release starts the kids that lie on disk by now. */
+/**
+ * Decodes a kid's settings at startup, including those from an older parent whose files on disk
+ * were upgraded.
+ */
 
 import { KidError } from '../errors.js'
 import { type KidSettings, settingsVersion } from './kid-settings.js'
 import { environmentNames as names } from './limits.js'
 
 /**
- * Reads the settings from the environment. They are trusted, because a parent wrote them. It may be of an earlier release,
- * whose files were replaced while it ran.
- * @throws KidError if the parent is of a later release
+ * Decodes the settings from the environment. They are trusted, because a parent wrote them, but
+ * that parent may be from an earlier release whose files were replaced while it was running.
+ * @throws KidError if the parent is from a later release
  */
 export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSettings {
   const { version = 1, ...written } = JSON.parse(text)
@@ -26,7 +29,10 @@ export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSett
   }
 }
 
-/** Earlier parents do not say which descriptors are for what. Those of features follow the status pipe in this order. */
+/**
+ * Infers the fds of features, which earlier parents do not pass. They follow the status pipe in
+ * this order.
+ */
 function descriptorsOf(
   { accessLog, watch, cardFd, messages, tlsListeners }: Record<string, unknown>,
   env: NodeJS.ProcessEnv,
@@ -43,14 +49,17 @@ function descriptorsOf(
   return { accessFd, loadedFd, messagesInFd, messagesOutFd, certificatesFd }
 }
 
-/** Earlier parents say only this of what was given. For their kids, every other limit was. */
+/**
+ * Infers `given` for earlier parents, which send only `keepAliveGiven`. The other limits count as
+ * set.
+ */
 function givenBefore({ keepAliveGiven }: { keepAliveGiven?: unknown }): string[] {
   return [...limits, ...(keepAliveGiven ? ['keepAliveTimeout'] : [])]
 }
 
 const limits = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 
-/** What parents of the first release do not say yet. */
+/** Defaults for the settings that earlier parents do not send. */
 const addedLater = {
   preload: 'off',
   readyTimeout: 10_000,
@@ -59,11 +68,11 @@ const addedLater = {
   maxKids: 1,
   hasClients: true,
   waitForWork: 'on',
-  // No value: such a parent knows none of the lines about an overload.
+  // Undefined, because such a parent does not support the overload status lines.
   queueOrder: undefined,
 } as const
 
-/** What parents of November 2026 wrote in another way. */
+/** The settings that the first release (November 2026) encoded differently. */
 interface FirstKidSettings {
   readonly handler?: string
   readonly program?: string | readonly string[]
@@ -73,7 +82,7 @@ interface FirstKidSettings {
   readonly yields: boolean
 }
 
-/** What such a parent does not know is as it was then. */
+/** Converts the first release's settings. Newer options get the values that match its behavior. */
 function fromFirst(settings: FirstKidSettings): Record<string, unknown> {
   const { handler, program = '', protocol, trustedProxies, yields, ...kept } = settings
   return {

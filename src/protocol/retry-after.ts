@@ -1,4 +1,4 @@
-/** What parent and kids put into `Retry-After` when they answer 503 because of overload. */
+/** The `Retry-After` value that the parent and kids send with a 503 during an overload. */
 
-/** The shortest wait that the header can name. Nobody knows when an overload ends. */
+/** The shortest delay that the header can express, because the end of an overload is unknown. */
 export const retryAfterSeconds = 1

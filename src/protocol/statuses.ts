@@ -1,18 +1,21 @@
-/** The lines from a kid to the parent: answers to orders, and notices. The kid writes them, the parent parses them. */
+/** Formats and parses statuses: the lines from a kid to the parent. */
 
 import { check, end, fit, number, quoteLine, text } from './fields.js'
 import { MAX_COUNT, MAX_LINE, MAX_SEQ } from './limits.js'
 
 /**
- * What a kid can do beyond the first lines: take standing orders, name its clients in a report, answer pings, and serve more
- * connections than it has slots.
+ * A kid's optional capabilities: standing orders (`next`), listing its clients in a report
+ * (`clients`), answering pings (`pings`), and serving more connections than it has slots (`more`).
  */
 export type Abilities = { readonly [Word in (typeof abilityWords)[number]]?: boolean }
 
-/** Whether a kid's clients give up in a standing queue. `grow`: they do, and there is CPU for more kids. */
+/**
+ * Whether a kid's clients are giving up in a standing queue. `grow`: they are, and there is CPU for
+ * more kids.
+ */
 export type OverloadLevel = (typeof overloadLevels)[number]
 
-/** What a kid tells the parent. */
+/** A status from a kid to the parent. */
 export type Status =
   | ({ type: 'idle'; slots: number } & Abilities)
   | { type: 'accepted'; seq: number; count: number }
@@ -37,11 +40,14 @@ export type Status =
   | { type: 'queues'; listener: number }
   | { type: 'queued'; count: number }
 
-/** The reason in `leaving` of a program that has closed its last server or left the cluster. */
+/**
+ * The `leaving` reason of a program that has closed its last server or disconnected from the
+ * cluster.
+ */
 export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
 
 const ERRNO = /^E[A-Z0-9]{1,15}$/
-/** What may follow the slots in `idle`: some of these words, in this order. */
+/** The words that may follow the slots in `idle`, in this order. */
 const abilityWords = ['next', 'clients', 'pings', 'more'] as const
 const overloadLevels = ['off', 'on', 'grow'] as const
 
@@ -50,8 +56,8 @@ function refuse(line: string, expected: string): string {
 }
 
 /**
- * Parses a line from a kid, without its newline. If the line is wrong, returns the reason as a string for the log. Strict,
- * because a kid cannot be trusted: each status can be written in exactly one way.
+ * Parses a status line, without its newline. For an invalid line, returns an error message for the
+ * log. The parser is strict because kids are not trusted: each status has exactly one valid form.
  */
 export function parseStatus(line: string): Status | string {
   if (line.length >= MAX_LINE) return refuse(line, `a line of at most ${MAX_LINE} bytes`)
@@ -112,10 +118,13 @@ export function parseStatus(line: string): Status | string {
   return refuse(line, 'a valid protocol line')
 }
 
-/** What can happen to connections of an order. Each line has this word, the order's number and a count. */
+/** The statuses of the form `WORD SEQ N`, which change the state of an order's connections. */
 type Change = 'accepted' | 'done' | 'cut' | 'skip' | 'park' | 'resume' | 'detach'
 
-/** Parses `WORD SEQ N`. Order 0 stands for parked connections, which only some of these lines can mean. */
+/**
+ * Parses `WORD SEQ N`. Order 0 stands for parked connections, and is valid only in some of these
+ * lines.
+ */
 function parseChange(line: string, type: Change, leastSeq: 0 | 1, least: 0 | 1): Status | string {
   const seq = number(line, type.length + 1, MAX_SEQ)
   const count = seq >= leastSeq ? number(line, end + 1, MAX_COUNT) : -1
@@ -144,15 +153,17 @@ function parseText(line: string, type: 'label' | 'client'): Status | string {
 }
 
 /**
- * The line of a status. Free text is cut to fit. Throws InternalError for a number that no line may have.
+ * Formats a status as a line, truncating free text to fit. Throws InternalError for a number that
+ * is out of range.
  *
- * - `idle`: the kid is up and serves up to `slots` connections at once.
- * - `accepted`: the answer to an order. `failed`: the same if accept failed after `count` connections.
- * - `done`, `cut`, `skip`: connections are complete, were ended by a limit, or had been given up by their clients before they
- *   were served. With order 0 they were parked.
- * - `park`, `resume`: connections wait for their next request, without a slot; or are at work again.
- * - `detach`: connections live on without a slot, until `ended`.
- * - `primary`: the program of preforkd's own kid forks others, and serves nobody itself.
+ * - `idle`: the kid is up, and serves up to `slots` connections at once.
+ * - `accepted`: the answer to an order. `failed`: the same if accept() failed after `count`
+ *   connections.
+ * - `done`, `cut`, `skip`: connections completed, were closed by a limit, or were abandoned by
+ *   their clients before being served. With order 0, they were parked.
+ * - `park`, `resume`: connections wait for their next request without a slot, or take a slot again.
+ * - `detach`: connections stay open without a slot, until `ended`.
+ * - `primary`: the program in preforkd's own kid has forked workers, and serves no clients itself.
  * - `abandoned`, `overload`, `queues`, `queued`: see core/listeners/newest-first.ts.
  */
 export function formatStatus(status: Status): string {
@@ -202,7 +213,7 @@ export function formatStatus(status: Status): string {
   }
 }
 
-/** The text has what room the line has left. */
+/** Appends free text, truncated to the space that is left in the line. */
 function formatText(head: string, free: string): string {
   return `${head} ${fit(free, MAX_LINE - head.length - 2)}\n`
 }
