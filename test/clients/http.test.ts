@@ -1,4 +1,4 @@
-/** The client of tests against plain servers, which break off in every way. */
+/** Tests the test suite's HTTP client against plain Node.js servers that fail in various ways. */
 
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -16,7 +16,7 @@ async function listening(t: Test, server: Server): Promise<number> {
 }
 
 const app = (listener: RequestListener) => createHttpServer(listener)
-/** Says this to everybody who has said something, and ends the connection so. */
+/** A server that answers any data with `reply`, and then ends the connection with `end`. */
 function saying(words: string, end = (socket: Socket): unknown => socket.end()): Server {
   return createServer((socket) => {
     socket.on('error', () => {})
@@ -25,7 +25,7 @@ function saying(words: string, end = (socket: Socket): unknown => socket.end()):
 }
 const sumOf = (words: string) => createHash('sha1').update(words).digest('hex')
 
-test('requests on a kept connection, one after another and pipelined', async (t) => {
+test('HTTP test client: sends sequential and pipelined requests on a keep-alive connection', async (t) => {
   const place = await listening(
     t,
     app(async (request, response) => {
@@ -55,7 +55,7 @@ test('requests on a kept connection, one after another and pipelined', async (t)
   t.match(await connection.ask({ path: '/5' }), { failed: 'closed', status: 0, sentAt: undefined })
 })
 
-test('a client may read slowly', async (t) => {
+test('HTTP test client: can read a response slowly', async (t) => {
   const body = 'x'.repeat(3_000_000)
   const place = await listening(
     t,
@@ -73,30 +73,46 @@ test('a client may read slowly', async (t) => {
 
 const head = 'HTTP/1.1 200 OK\r\n'
 for (const [title, server, wanted] of [
-  ['no answer', () => saying(''), { failed: 'closed', status: 0, answeredAt: undefined }],
   [
-    'half a body',
+    'closes without a response',
+    () => saying(''),
+    { failed: 'closed', status: 0, answeredAt: undefined },
+  ],
+  [
+    'closes in the middle of the body',
     () => saying(`${head}Content-Length: 4\r\n\r\nab`),
     { failed: 'closed', text: 'ab' },
   ],
   [
-    'half a chunk',
+    'closes in the middle of a chunk',
     () => saying(`${head}Transfer-Encoding: chunked\r\n\r\n4\r\nab`),
     { failed: 'closed' },
   ],
-  ['a body without a length', () => saying(`${head}\r\nabc`), { failed: undefined, text: 'abc' }],
-  ['no HTTP', () => saying('hello\r\n'), { failed: 'malformed' }],
-  ['a reset', () => saying('', (socket) => socket.resetAndDestroy()), { failed: 'reset' }],
+  [
+    'sends a body without Content-Length',
+    () => saying(`${head}\r\nabc`),
+    { failed: undefined, text: 'abc' },
+  ],
+  ['does not send HTTP', () => saying('hello\r\n'), { failed: 'malformed' }],
+  [
+    'resets the connection',
+    () => saying('', (socket) => socket.resetAndDestroy()),
+    { failed: 'reset' },
+  ],
   ['silence', () => saying('', () => {}), { failed: 'timeout', status: 0 }],
-  ['an announcement', () => saying(`HTTP/1.1 103 Early Hints\r\n\r\n${head}\r\n`), { status: 200 }],
+  [
+    'sends 103 Early Hints first',
+    () => saying(`HTTP/1.1 103 Early Hints\r\n\r\n${head}\r\n`),
+    { status: 200 },
+  ],
 ] as const) {
-  test(`a server that sends ${title}`, async (t) => {
+  test(`HTTP test client: handles the server case "${title}"`, async (t) => {
     const place = await listening(t, server())
     t.match(await ask(place, { path: '/', timeout: title === 'silence' ? 50 : 10_000 }), wanted)
   })
 }
 
-test('nobody listens, or the client goes', async (t) => {
+test('HTTP test client: reports its own disconnect and a refused connection', async (t) => {
   const place = await listening(
     t,
     saying('', () => {}),

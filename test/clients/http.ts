@@ -1,12 +1,12 @@
 /**
- * The HTTP client of tests. It notes of every request what came of it and when, and never repeats one by itself.
+ * The HTTP client for tests. It records the result and timing of every request, and never retries.
  *
- *     const answer = await ask(place, { path: '/' })          // on a new connection
- *     const text = await bodyOf(served, '/')                  // the same, if it must go well
- *     const connection = new Connection(place)                // on one that is kept
- *     await connection.ask({ path: '/a', body: 'a body' })
- *     await Promise.all([connection.ask(one), connection.ask(two)])   // pipelined
- *     connection.leave()
+ *     const result = await sendRequest(target, { path: '/' }) // on a new connection
+ *     const text = await fetchBody(target, '/')               // the same, but expects a 200
+ *     const connection = new Connection(target)               // a keep-alive connection
+ *     await connection.request({ path: '/a', body: 'a body' })
+ *     await Promise.all([connection.request(one), connection.request(two)]) // pipelined
+ *     connection.disconnect()
  */
 
 import { createHash } from 'node:crypto'
@@ -18,66 +18,75 @@ import { connectTo, type Place, placeOf, type Where } from './tcp.js'
 
 export type { Place }
 
-/** How long, in milliseconds of fair time, a request may take altogether, unless it says otherwise. */
+/** The default timeout of a whole request, in CPU-adjusted time (see adjusted-timeout.ts). */
 const patience = 20_000
-/** So many bytes of a body are kept as text, unless its request says otherwise. */
+/** How many bytes of a body are kept as text by default. */
 const usualText = 64 * 1024
 
-/** Milliseconds of a clock that all processes of this machine share. */
+/** Milliseconds on a monotonic clock that all processes on this machine share. */
 export function now(): number {
   return Number(process.hrtime.bigint()) / 1e6
 }
 
 export interface Request {
-  /** GET, or POST if there is a body. */
+  /** Defaults to GET, or POST if there is a body. */
   readonly method?: string
   readonly path: string
   readonly headers?: Readonly<Record<string, string>>
-  /** In several parts it is sent in chunks, as fast as they come: so a client may be slow. */
+  /**
+   * An async iterable is sent with chunked encoding as its parts arrive, which simulates a slow
+   * client.
+   */
   readonly body?: string | Buffer | AsyncIterable<string | Buffer>
-  /** Called after each part of the response; nothing more is read until it has settled. */
+  /**
+   * Called with each part of the response body. Reading pauses until the returned promise settles.
+   */
   readonly taking?: (part: Buffer) => Promise<void> | undefined
-  /** Called when the head of the response has come: its body may never end. */
+  /** Called when the response headers have arrived, for a body that may never end. */
   readonly begun?: (headers: Answer['headers']) => void
   readonly timeout?: number
   readonly mostText?: number
 }
 
 /**
- * How a request was lost. `refused`: nobody listens. `reset` and `closed`: by the server, before the answer was whole; a reset
- * right after data looks like a close. `malformed`: no HTTP. `timeout`: after its `timeout`. `left`: the client itself has gone.
+ * How a request failed. `refused`: nothing is listening. `reset`, `closed`: the server ended the
+ * connection before the response was complete; a reset right after data looks like a close.
+ * `malformed`: not HTTP. `timeout`: its `timeout` expired. `left`: the client disconnected.
  */
 export type Failure = 'refused' | 'reset' | 'closed' | 'malformed' | 'timeout' | 'left'
 
-/** What came of a request. Times are those of `now()`, and undefined if it never came to that. */
+/**
+ * The result of a request. Times come from `now()`, and are undefined for a stage that was not
+ * reached.
+ */
 export interface Answer {
   readonly method: string
   readonly path: string
-  /** Which connection of this process, from 1 on. */
+  /** The number of the connection within this process, starting at 1. */
   readonly connection: number
-  /** How many requests it had before: 0 on a new one. */
+  /** How many requests the connection had before this one: 0 on a new connection. */
   readonly before: number
-  /** When the client wanted it, before it was connected. */
+  /** When the request was started, before connecting. */
   readonly askedAt: number
   /** When the first byte was sent. */
   readonly sentAt: number | undefined
   /** When the last byte was sent. */
   readonly wholeAt: number | undefined
-  /** When the first byte of the answer came. */
+  /** When the first byte of the response arrived. */
   readonly answeredAt: number | undefined
-  /** When it was over, however it went. */
+  /** When the request ended, successfully or not. */
   readonly endedAt: number
-  /** 0 without an answer. */
+  /** 0 if there was no response. */
   readonly status: number
   /** Names are in lower case. */
   readonly headers: Readonly<Record<string, string>>
-  /** The beginning of the body; all of it up to `mostText`, which is 64 KiB. */
+  /** The body as text, truncated to `maxTextBytes` (64 KiB by default). */
   readonly text: string
-  /** Of the whole body, in bytes. */
+  /** The size of the whole body, in bytes. */
   readonly size: number
   /** SHA-1 of the whole body, in hexadecimal. */
   readonly sum: string
-  /** Undefined if the answer is whole. */
+  /** Undefined if the response is complete. */
   readonly failed: Failure | undefined
 }
 
@@ -88,7 +97,7 @@ function requestOf(asked: Asked): Request {
   return typeof asked === 'string' ? { path: asked } : asked
 }
 
-/** One request on a connection of its own. Never rejects. */
+/** Sends one request on a new connection. Never rejects. */
 export function ask(where: Where, asked: Asked = '/'): Promise<Answer> {
   const connection = new Connection(where)
   const request = requestOf(asked)
@@ -96,19 +105,19 @@ export function ask(where: Where, asked: Asked = '/'): Promise<Answer> {
   return connection.ask({ ...request, headers }).finally(() => connection.leave())
 }
 
-/** The body of such a request. Rejects unless the answer is whole and has the status 200. */
+/** Sends one request, and returns its body. Rejects unless the response is a complete 200. */
 export async function bodyOf(where: Where, asked?: Asked): Promise<string> {
   const { path, failed, status, text } = await ask(where, asked)
   if (failed === undefined && status === 200) return text
   throw new Error(`the request for ${path} has failed (${failed ?? status}): ${text}`)
 }
 
-/** The same for a body in JSON. */
+/** Like `fetchBody`, but parses the body as JSON. */
 export async function jsonOf<Told>(where: Where, asked?: Asked): Promise<Told> {
   return JSON.parse(await bodyOf(where, asked))
 }
 
-/** A request that has no whole answer yet. */
+/** A request whose response is not complete yet. */
 interface Open {
   readonly noted: { -readonly [Name in keyof Answer]: Answer[Name] }
   readonly reader: ResponseReader
@@ -119,20 +128,20 @@ let connections = 0
 
 export class Connection {
   readonly number = ++connections
-  /** For what this client cannot do, such as to speak after an upgrade. */
+  /** The raw socket, for what this client cannot do, such as traffic after an Upgrade. */
   readonly socket: Socket
-  /** When the connection was there, by `now()`. */
+  /** When the connection was established, from `now()`. */
   connectedAt: number | undefined
-  /** Settles when the connection is there, or over. */
+  /** Settles when the connection is established or closed. */
   readonly connected: Promise<void>
-  /** Settles when it is over. */
+  /** Settles when the connection is closed. */
   readonly closed: Promise<void>
   readonly #open: Open[] = []
   #asked = 0
   #isKept = true
-  /** Why it is over. */
+  /** The failure to report for pending requests when the connection closes. */
   #failure: Failure = 'closed'
-  /** Requests are sent one after another. */
+  /** Serializes the sending of requests. */
   #sending = Promise.resolve()
 
   constructor(where: Where) {
@@ -163,12 +172,16 @@ export class Connection {
     })
   }
 
-  /** Whether it may be asked again: nobody has ended it, or said that it will end. */
+  /**
+   * Whether the connection can be reused: neither side has closed it or sent `Connection: close`.
+   */
   get isKept(): boolean {
     return this.#isKept
   }
 
-  /** Settles when it is over, however it went; never rejects. Asked again before that, it pipelines. */
+  /**
+   * Sends a request, and settles with its result; never rejects. Concurrent calls are pipelined.
+   */
   ask(asked: Asked = '/'): Promise<Answer> {
     const request = requestOf(asked)
     const { mostText = usualText, timeout = patience } = request
@@ -212,7 +225,10 @@ export class Connection {
     })
   }
 
-  /** Ends it at once, as a client does that has gone; by a reset, what was sent and not read is lost too. */
+  /**
+   * Closes the connection immediately, like a client that gives up. A reset also discards unread
+   * data.
+   */
   leave(how: 'close' | 'reset' = 'close'): Promise<void> {
     this.#end('left', how)
     return this.closed
@@ -241,7 +257,7 @@ export class Connection {
         await this.#write(`${Buffer.byteLength(part).toString(16)}\r\n`)
         await this.#write(part)
         await this.#write('\r\n')
-        // The answer may come before the body has ended, and the connection may be over.
+        // The server may respond and close before the body is complete.
         if (this.socket.destroyed) return
       }
       await this.#write('0\r\n\r\n')
@@ -257,7 +273,7 @@ export class Connection {
   #take(data: Buffer): void {
     for (let rest: Buffer | undefined = data; rest !== undefined && rest.length > 0; ) {
       const first = this.#open[0]
-      // After an upgrade, others listen.
+      // After an Upgrade, the test reads the socket itself.
       if (first === undefined) return
       first.noted.answeredAt ??= now()
       try {

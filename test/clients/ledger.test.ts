@@ -1,9 +1,9 @@
-/** The ledger: everything has one end, and a loss one reason. */
+/** Tests the ledger: each entry ends once, and each loss has one reason. */
 
 import { test } from 'tap'
 import { Ledger, twice } from './ledger.js'
 
-test('losses need a reason', async (t) => {
+test('Ledger: counts outcomes, and separates explained from unexplained losses', async (t) => {
   const ledger = new Ledger<{ kid: number }>()
   const entries = [1, 1, 1, 2, 2, 3].map((kid) => ledger.send({ kid }, 10))
   const [first, second, third, fourth, fifth] = entries
@@ -16,12 +16,12 @@ test('losses need a reason', async (t) => {
   t.equal(
     ledger.explain('killed', ({ told }) => told.kid === 1),
     1,
-    'only what was lost',
+    'explain() counts only lost entries',
   )
   t.equal(
     ledger.explain('shed', ({ told }) => told.kid === 2, 1),
     1,
-    'as many as were counted',
+    'explain() stops at the given maximum',
   )
   t.strictSame(ledger.sums, {
     ...{ sent: 6, answered: 1, left: 1, open: 1 },
@@ -31,6 +31,10 @@ test('losses need a reason', async (t) => {
   t.strictSame(ledger.waits, [5])
   const { sums } = ledger
   ledger.forgetAnswered()
-  t.strictSame([ledger.entries.length, ledger.sums], [5, sums], 'what is forgotten still counts')
+  t.strictSame(
+    [ledger.entries.length, ledger.sums],
+    [5, sums],
+    'forgotten entries still count in the totals',
+  )
   t.strictSame(twice([1, 2, 1, 3, 1]), [1])
 })

@@ -1,26 +1,27 @@
 /**
- * The ledger of a test: what was sent, and what became of each. Everything has exactly one end, and each loss needs a reason.
+ * Records what a test sent, and the outcome of each request. Each has exactly one outcome, and each
+ * loss needs a reason.
  *
  *     const ledger = new Ledger<{ kid: number }>()
  *     const entry = ledger.send({ kid: 1 })
- *     entry.end('answered')        // or 'left', or 'lost' with how
- *     ledger.explain('its kid was killed', ({ told }) => told.kid === 1)
- *     ledger.sums                  // { sent: 1, answered: 1, left: 0, explained: {}, unexplained: {}, open: 0 }
+ *     entry.end('answered') // or 'left', or 'lost' with a description
+ *     ledger.explain('its kid was killed', ({ data }) => data.kid === 1)
+ *     ledger.sums // { sent: 1, answered: 1, left: 0, explained: {}, unexplained: {}, open: 0 }
  */
 
 import { now } from './http.js'
 
-/** `answered`: rightly; `left`: the client has gone by itself; `lost`: anything else. */
+/** `answered`: correctly; `left`: the client disconnected on its own; `lost`: anything else. */
 export type End = 'answered' | 'left' | 'lost'
 
-/** What was sent; `told` is what the test knows of it. */
+/** One request. `data` is whatever the test knows about it. */
 export class Entry<Told> {
   readonly told: Told
-  /** Times are those of `now()`. */
+  /** Times come from `now()`. */
   readonly sentAt: number
   endedAt: number | undefined
   became: End | undefined
-  /** How it was lost, in a few words: losses are counted by them. */
+  /** A short description of the loss, by which losses are grouped. */
   how = ''
   /** Why it was lost, if that is known. */
   reason: string | undefined
@@ -30,13 +31,13 @@ export class Entry<Told> {
     this.sentAt = sentAt
   }
 
-  /** @throws Error if it has ended already */
+  /** @throws Error if the entry has already ended */
   end(became: End, how = '', endedAt = now()): void {
     if (this.became !== undefined) throw new Error(`it was ${this.became}, and now ${became}`)
     Object.assign(this, { became, how, endedAt })
   }
 
-  /** How long it took, in milliseconds; undefined while it is open. */
+  /** The duration in milliseconds; undefined while the entry is open. */
   get took(): number | undefined {
     return this.endedAt === undefined ? undefined : this.endedAt - this.sentAt
   }
@@ -48,9 +49,9 @@ export interface Sums {
   readonly left: number
   /** Losses by reason. */
   readonly explained: Readonly<Record<string, number>>
-  /** Losses without a reason, by how they came. */
+  /** Unexplained losses, by description. */
   readonly unexplained: Readonly<Record<string, number>>
-  /** Those that have no end yet. */
+  /** Entries that have not ended yet. */
   readonly open: number
 }
 
@@ -69,21 +70,21 @@ export class Ledger<Told> {
     return this.entries.length + this.#forgotten
   }
 
-  /** Keeps of those that were answered only how many they are: a long run has millions. */
+  /** Drops the answered entries and keeps only their count, because a long run has millions. */
   forgetAnswered(): void {
     const { sent } = this
     this.entries = this.entries.filter(({ became }) => became !== 'answered')
     this.#forgotten = sent - this.entries.length
   }
 
-  /** Losses that have no reason yet. */
+  /** The losses that have no reason yet. */
   get unexplained(): Entry<Told>[] {
     return this.entries.filter(({ became, reason }) => became === 'lost' && reason === undefined)
   }
 
   /**
-   * Gives a reason to the losses without one of which this is true, to `most` of them at most: as many as a counter accounts for.
-   * Returns how many these were.
+   * Assigns a reason to up to `max` unexplained losses that match, for example as many as a counter
+   * accounts for. Returns how many were assigned.
    */
   explain(reason: string, isSo: (entry: Entry<Told>) => boolean, most = Infinity): number {
     const some = this.unexplained.filter(isSo).slice(0, most)
@@ -104,21 +105,21 @@ export class Ledger<Told> {
     }
   }
 
-  /** How long the answered ones took, in milliseconds, the shortest first. */
+  /** The durations of the answered entries in milliseconds, in ascending order. */
   get waits(): number[] {
     const answered = this.entries.filter(({ became }) => became === 'answered')
     return answered.map(({ took = 0 }) => took).sort((a, b) => a - b)
   }
 }
 
-/** How often each word is there. */
+/** Counts how often each string occurs. */
 export function countsOf(words: Iterable<string>): Record<string, number> {
   const counts: Record<string, number> = {}
   for (const word of words) counts[word] = (counts[word] ?? 0) + 1
   return counts
 }
 
-/** What was begun more than once, such as the numbers of requests that handlers have noted. */
+/** The IDs that occur more than once, such as requests that handlers started twice. */
 export function twice<Id extends string | number>(begun: Iterable<Id>): Id[] {
   const seen = new Set<Id>()
   const again = new Set<Id>()

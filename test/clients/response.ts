@@ -1,20 +1,20 @@
-/** Reads the responses of HTTP/1.1 from bytes that come in any pieces. */
+/** An incremental parser for HTTP/1.1 responses. */
 
-/** What a client hears of a response while it is read. */
+/** Callbacks for the parts of a response. */
 export interface Hearer {
   head(status: number, headers: Readonly<Record<string, string>>): void
   body(part: Buffer): void
 }
 
-/** A reader wants a whole line, or up to so many bytes. */
+/** What the parser needs next: a whole line, or up to this many bytes. */
 type Wanted = 'line' | number
 
-/** A line that is longer than this is no HTTP. */
+/** A longer line is treated as malformed. */
 const longestLine = 100_000
 
-/** Reads one response. @throws Error if it is malformed */
+/** Parses one response. @throws Error if it is malformed */
 export class ResponseReader {
-  /** The response lasts until the connection ends. */
+  /** The body is delimited by the end of the connection. */
   untilEnd = false
   readonly #steps
   #wanted: Wanted | undefined
@@ -25,7 +25,10 @@ export class ResponseReader {
     this.#wanted = this.#steps.next().value as Wanted
   }
 
-  /** What is left of the bytes once the response is whole; undefined while it is not. */
+  /**
+   * Consumes data. Returns the leftover bytes once the response is complete, and undefined until
+   * then.
+   */
   take(data: Buffer): Buffer | undefined {
     this.#rest = this.#rest.length === 0 ? data : Buffer.concat([this.#rest, data])
     for (let piece = this.#cut(); piece !== undefined; piece = this.#cut()) {
@@ -36,7 +39,7 @@ export class ResponseReader {
     return undefined
   }
 
-  /** What is wanted next, if it has come. */
+  /** Removes the next input from the buffer, if it has arrived. */
   #cut(): Buffer | undefined {
     const rest = this.#rest
     if (this.#wanted !== 'line') {
@@ -54,7 +57,7 @@ export class ResponseReader {
   *#read(method: string, hearer: Hearer): Generator<Wanted, void, Buffer> {
     let status: number
     let headers: Record<string, string>
-    // Those below 200 only announce the response.
+    // Skip 1xx informational responses.
     do {
       status = Number(/^HTTP\/1\.[01] (\d{3})( |$)/.exec(String(yield 'line'))?.[1])
       if (Number.isNaN(status)) throw new Error('it does not begin like a response')
@@ -90,7 +93,7 @@ export class ResponseReader {
       const size = Number.parseInt(String(yield 'line'), 16)
       if (Number.isNaN(size)) throw new Error('a chunk has no size')
       yield* this.#readBytes(size, hearer)
-      // After the last chunk come trailers.
+      // Trailers may follow the last chunk.
       while (String(yield 'line') !== '') if (size > 0) throw new Error('a chunk is too long')
       if (size === 0) return
     }

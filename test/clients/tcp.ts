@@ -1,4 +1,7 @@
-/** A client that connects, says something or nothing, and tells what became of it; every connection has a time limit. */
+/**
+ * A raw TCP client for tests, which reports how its connection ended. Every connection has a
+ * timeout.
+ */
 
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls'
@@ -6,13 +9,19 @@ import type { SocketAddress } from 'preforkd'
 import { afterFairTime } from '../harness/fair-time.js'
 import { patience } from '../harness/processes.js'
 
-/** Where a server listens. `secure`: clients speak TLS there, with the options of `handshake`, and trust any certificate unless they say otherwise. */
+/**
+ * A server's address. With `secure`, clients use TLS with the `handshake` options, and by default
+ * accept any certificate.
+ */
 export type Place = SocketAddress & {
   readonly secure?: boolean
   readonly handshake?: ConnectionOptions
 }
 
-/** A place, a port of 127.0.0.1, the path of a socket, an address as the log has it, a `Served`, or a `Run` that is ready. */
+/**
+ * Anything that identifies a server: an endpoint, a port on 127.0.0.1, a socket path, an address
+ * from the log, an in-process test server, or a CLI run that is ready.
+ */
 export type Where =
   | Place
   | number
@@ -20,7 +29,7 @@ export type Where =
   | { readonly server: { readonly addresses: readonly SocketAddress[] } }
   | { readonly log: readonly Readonly<Record<string, unknown>>[] }
 
-/** @throws Error if a server has no such listener */
+/** @throws Error if the server has no such listener */
 export function placeOf(where: Where | undefined, listener = 0): Place {
   if (where === undefined) throw new Error('the server has no address')
   if (typeof where === 'number') return { kind: 'tcp', name: '', host: '127.0.0.1', port: where }
@@ -35,7 +44,7 @@ export function placeOf(where: Where | undefined, listener = 0): Place {
   return placeOf((ready?.addresses as string[] | undefined)?.[listener])
 }
 
-/** For clients that are not ours. */
+/** The TCP port of a server, for third-party clients. */
 export function portOf(where: Where, listener = 0): number {
   const place = placeOf(where, listener)
   if (place.kind !== 'tcp') throw new Error('the server has no port')
@@ -54,36 +63,36 @@ export function connectTo(
   return connectSecurely({ ...to, rejectUnauthorized: false, ...place.handshake })
 }
 
-/** `ok`: an answer and a proper end; `closed`: a proper end without one. */
+/** `ok`: a response and a clean close; `closed`: a clean close without a response. */
 export type Result = 'ok' | 'reset' | 'closed' | 'refused' | 'timeout'
 
-/** What became of a connection; times in milliseconds since it was begun. */
+/** How a connection ended. Durations are in milliseconds since connect(). */
 export interface Outcome {
   readonly result: Result
   readonly text: string
-  /** When the first byte came; undefined when none did. */
+  /** Time until the first byte; undefined if none arrived. */
   readonly answeredAfter: number | undefined
   readonly endedAfter: number
-  /** When it ended, by `performance.now()`. */
+  /** When the connection ended, from `performance.now()`. */
   readonly endedAt: number
 }
 
 export interface ClientOptions {
-  /** Said at once. */
+  /** Data to send immediately. */
   readonly send?: string
-  /** How long it may take altogether, in milliseconds of fair time. */
+  /** The timeout of the whole connection, in CPU-adjusted milliseconds. */
   readonly timeout?: number
-  /** Sends the end of file right after `send`. */
+  /** Sends FIN right after `send`. */
   readonly halfClose?: boolean
 }
 
 export class Client {
   readonly socket: Socket
-  /** Settles when it is over, however it went; never rejects. */
+  /** Settles when the connection is closed for any reason; never rejects. */
   readonly outcome: Promise<Outcome>
-  /** Settles when the kernel has taken the connection into its queue, or it is over. */
+  /** Settles when the connection is in the server's backlog, or closed. */
   readonly connected: Promise<void>
-  /** Settles at the first byte; rejects when it is over without one. */
+  /** Resolves with the first data; rejects if the connection closes without any. */
   readonly answered: Promise<string>
   #text = ''
   #waiting: { pattern: RegExp; resolve: () => void }[] = []
@@ -103,7 +112,7 @@ export class Client {
       socket.once('data', () => resolve(this.#text))
       socket.once('close', () => reject(new Error(`no answer: ${result}`)))
     })
-    // Whoever does not ask is not told.
+    // Avoid an unhandled rejection if the test does not await this.
     this.answered.catch(() => {})
     socket.setEncoding('utf8')
     socket.prependListener('data', (text: string) => {
@@ -140,7 +149,7 @@ export class Client {
     if (halfClose) socket.end()
   }
 
-  /** Settles when what came so far matches. */
+  /** Resolves when the data received so far matches `pattern`. */
   heard(pattern: RegExp): Promise<void> {
     if (pattern.test(this.#text)) return Promise.resolve()
     return new Promise((resolve, reject) => {
@@ -159,13 +168,13 @@ export class Client {
     this.socket.write(text)
   }
 
-  /** Ends its half; the outcome comes when the server has ended its own. */
+  /** Half-closes the connection. Settles when the server has closed its side. */
   end(): Promise<Outcome> {
     this.socket.end()
     return this.outcome
   }
 
-  /** Drops the connection. */
+  /** Destroys the socket. */
   drop(): Promise<Outcome> {
     this.socket.destroy()
     return this.outcome

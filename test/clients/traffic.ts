@@ -1,4 +1,4 @@
-/** A client that sends one HTTP request after another until it is stopped, and records every answer. */
+/** A client that sends HTTP requests sequentially until it is stopped, and records every result. */
 
 import { until } from '../harness/processes.js'
 import { type Answer, ask, Connection } from './http.js'
@@ -11,19 +11,19 @@ export class Traffic {
   readonly #done: Promise<void>
   #isStopped = false
 
-  /** With `keepAlive` it uses one connection until a response ends that, as a proxy does. */
+  /** With `keepAlive`, it reuses one connection until the server closes it, as a proxy does. */
   constructor(where: Where, { keepAlive = false } = {}) {
     this.#done = this.#run(where, keepAlive)
   }
 
-  /** The body of each answer, or how its request was lost. */
+  /** The body of each response, or the failure of its request. */
   get texts(): string[] {
     return this.answers.map(({ failed, text }) => failed ?? text)
   }
 
-  /** Waits for more answers, and returns what they were, each text once. */
+  /** Waits for `count` more responses, and returns their distinct bodies. */
   async next(count = 12): Promise<string[]> {
-    // The request that is under way was sent before.
+    // Skip the request in flight, which was sent before this call.
     const from = this.answers.length + 1
     await until(() => this.answers.length >= from + count, `${count} more answers`)
     return [...new Set(this.texts.slice(from))].sort()
