@@ -1,4 +1,4 @@
-/** What the benches are told at the command line; read once by main.ts. */
+/** Parses the command line of the benchmarks, for main.ts. */
 
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -26,7 +26,7 @@ export const usage = `npm run compare -- BENCH [OPTIONS]
 export interface Arguments {
   readonly bench: string
   readonly dist: string
-  /** Empty: all. */
+  /** Runs only benchmarks whose title contains this text. Empty to run all. */
   readonly only: string
   readonly rounds: number
   readonly seconds: number
@@ -35,7 +35,7 @@ export interface Arguments {
   readonly flags: readonly string[]
 }
 
-/** @throws Error that says which option is wrong */
+/** @throws Error that names the invalid option */
 export function readArguments(args: readonly string[]): Arguments {
   const { values, positionals } = parseArgs({
     args: [...args],

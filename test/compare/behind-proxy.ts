@@ -1,4 +1,7 @@
-/** Benches: an app as it is behind a proxy, which keeps its connections, while requests block and while its processes are replaced. */
+/**
+ * Benchmarks an unmodified app behind a keep-alive reverse proxy: with requests that block, and
+ * while its processes are replaced.
+ */
 
 import { placeOf } from '../clients/tcp.js'
 import { pass } from '../harness/processes.js'
@@ -10,15 +13,17 @@ import { type ProxyName, startProxy } from './proxies.js'
 import type { Running } from './servers.js'
 import { type Up, unchanged } from './unchanged.js'
 
-/** Requests a second. If one in ten blocks its process, one process of four would be busy with that. */
+/** If one request in ten blocks, this rate keeps one of the four processes busy with those. */
 const rate = 200
-/** For how long, in seconds, nothing counts: preforkd finds out how many connections to keep. */
+/**
+ * Initial time that is not measured, in which preforkd adapts the number of keep-alive connections.
+ */
 const settle = 5
-/** Reloads of a round, and the milliseconds between them: each takes some two seconds. */
+/** The number of reloads per round. Each takes about two seconds. */
 const times = 5
 const between = 3_000
 
-/** A contestant behind a proxy. */
+/** A server behind a proxy. */
 interface Served {
   readonly app: Up
   readonly front: Running
@@ -48,7 +53,7 @@ function contestantsBehind(
 export async function behindProxy(given: Arguments): Promise<void> {
   const { seconds, warmUp } = given
   const starts = unchanged(given)
-  // Each of them has a pool of kept connections of its own.
+  // Each nginx worker has its own pool of keep-alive connections.
   for (const workers of [1, 4]) {
     await hold(given, {
       title: `${given.app} behind nginx with ${workers} workers, ${rate} requests/s`,

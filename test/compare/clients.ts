@@ -1,4 +1,7 @@
-/** The clients of the benches: wrk and ab, which everybody has; the lab's, for new connections; and one at a steady rate, for kept ones. */
+/**
+ * The load generators of the benchmarks: wrk, ab, the lab's client for new connections, and a
+ * fixed-rate client for keep-alive connections.
+ */
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -13,10 +16,10 @@ import type { Size } from './servers.js'
 
 const run = promisify(execFile)
 
-/** How long, in milliseconds, a program may take beyond the time it is to measure. */
+/** How long wrk or ab may run beyond the measurement time. */
 const patience = 20_000
 
-/** Connections of wrk and ab. */
+/** The number of concurrent connections for wrk and ab. */
 export const many = 32
 
 export const closing = ['-H', 'Connection: close']
@@ -32,7 +35,10 @@ export interface Throughput {
   readonly failed: number
 }
 
-/** For so many seconds nothing counts of a load on Node.js: V8 drops code that is not used while others are measured. */
+/**
+ * A short warm-up before each measurement, because V8 discards code that went unused while other
+ * servers were measured.
+ */
 export const again = 3
 
 export async function wrk(
@@ -55,13 +61,14 @@ export function readWrk(printed: string): Throughput {
   }
 }
 
-/** The same by ab; with the flag -k its connections are kept. */
+/** Runs ab. With the flag -k it uses keep-alive. */
 export async function ab(
   served: Served,
   seconds: number,
   flags: readonly string[] = [],
 ): Promise<Throughput> {
-  // -r: a reset does not end the run, it is counted. The number only bounds it: `-t` by itself means 50,000.
+  // With -r, a connection reset is counted instead of ending the run. The large -n is needed
+  // because `-t` alone implies 50,000 requests.
   const words = ['-q', '-r', '-t', `${seconds}`, '-n', '10000000', '-c', `${many}`, ...flags]
   const { stdout } = await run('ab', [...words, urlOf(served)], {
     timeout: seconds * 1000 + patience,
@@ -87,13 +94,13 @@ function numberIn(text: string, pattern: RegExp): number {
   return Number(found)
 }
 
-/** Clients that begin again as soon as they are served; none blocks. */
+/** Clients that reconnect as soon as they are served. No request blocks. */
 export const closedLoop = {
   arrivals: { kind: 'loop', clients: many, gapUs: 0 },
   workPart: 0,
 } as const
 
-/** Connections that come at random, of which a part blocks its process. */
+/** Poisson arrivals, of which a fraction blocks the serving process. */
 export function atRate(rate: number, workPart = 0) {
   return { arrivals: { kind: 'poisson', rate }, workPart } as const
 }
@@ -105,7 +112,10 @@ const requests: Readonly<Record<Size['protocol'], Requests>> = {
   http: { light: get('/fast'), works: get('/slow') },
 }
 
-/** The lab's client, whose connections are all new: it costs little beside what it measures. */
+/**
+ * The lab's load client. It opens a new connection for each request, and uses little CPU compared
+ * with the server.
+ */
 export class NewConnections {
   readonly #requests: Requests
   readonly #client = new ClientProcess()
@@ -125,8 +135,8 @@ export class NewConnections {
   }
 
   /**
-   * Until V8 has compiled what a connection takes: it costs three times as much before. Then connections come
-   * one by one, so that each process also sleeps and wakes up, which is other code.
+   * Warms up the JIT, before which a connection costs three times as much. Then sends connections
+   * at a moderate rate, to also warm up the code for sleeping and waking.
    */
   async warmUp(served: Served, seconds: number): Promise<void> {
     await this.make(served, closedLoop, seconds)
@@ -138,12 +148,15 @@ export class NewConnections {
   }
 }
 
-/** The latencies of a load in milliseconds. */
+/** Extracts p50 and p99 in milliseconds, and the failure count. */
 export function latenciesOf({ latencyUs: { p50, p99 }, failed }: LabLoadResult): Figures {
   return { 'p50 ms': (p50 ?? Number.NaN) / 1000, 'p99 ms': (p99 ?? Number.NaN) / 1000, failed }
 }
 
-/** Latencies of light requests on kept connections. What comes in the first `settle` seconds does not count. */
+/**
+ * Measures the latency of light requests on keep-alive connections, ignoring the first `settle`
+ * seconds.
+ */
 export async function askKept(
   served: Served,
   { seconds, settle, ...plan }: Pick<Plan, 'rate' | 'seconds' | 'slow'> & { settle: number },

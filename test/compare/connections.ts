@@ -1,11 +1,14 @@
-/** Bench: plain TCP connections, all new, of which some block their process; and as many as can be had. */
+/**
+ * Benchmarks new TCP connections: latency while some of them block their process, and maximum
+ * throughput.
+ */
 
 import type { Arguments } from './arguments.js'
 import { atRate, closedLoop, latenciesOf, NewConnections } from './clients.js'
 import { hold } from './contest.js'
 import { cpuOf, type Running, usualContestants } from './servers.js'
 
-/** Seconds of a load before it counts. */
+/** A short load before each measurement that is not counted. */
 const settle = 0.3
 
 const scenes = [

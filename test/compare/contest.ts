@@ -1,29 +1,32 @@
-/** Holds a contest: contestants that are up and warm are measured in turns, and a table says what came of it. */
+/**
+ * Runs a benchmark comparison: starts and warms up all candidates, measures them in turn, and
+ * prints a table.
+ */
 
 import { cpus, release } from 'node:os'
 import { summarize } from '../../src/tools/herd/statistics/statistics.js'
 import type { Arguments } from './arguments.js'
 
-/** Figures of one contestant in one round, by their names. */
+/** The measurements of one candidate in one round, by name. */
 export type Figures = Readonly<Record<string, number>>
 
-/** A server, or whatever else is measured. */
+/** A server or other program to measure. */
 export interface Contestant<S> {
   readonly name: string
-  /** Undefined if this machine does not have it. */
+  /** Resolves to undefined if the candidate is not installed. */
   readonly start: () => Promise<S | undefined>
 }
 
 export interface Contest<S> {
   readonly title: string
-  /** The first one is held against the others. */
+  /** The first candidate is compared with each of the others. */
   readonly contestants: readonly Contestant<S>[]
-  /** Until V8 has compiled what is measured. */
+  /** Runs until V8 has compiled the code that is measured. */
   readonly warmUp?: (server: S) => Promise<unknown>
   readonly measure: (server: S, round: number) => Promise<Figures>
 }
 
-/** Holds it, if `only` is in its title. */
+/** Runs the comparison, unless --only excludes its title. */
 export async function hold<S extends { stop(): Promise<unknown> }>(
   { only, rounds, warmUp }: Arguments,
   contest: Contest<S>,
@@ -42,7 +45,8 @@ export async function hold<S extends { stop(): Promise<unknown> }>(
       if (warmUp > 0) await contest.warmUp?.(server)
     }
     for (let round = 0; round < rounds; round++) {
-      // In an order that changes, so that what drifts on the machine drifts for all.
+      // Rotate the order in each round, so that drift in machine speed affects all candidates
+      // equally.
       for (const { server, all } of [
         ...up.slice(round % up.length),
         ...up.slice(0, round % up.length),
@@ -60,7 +64,7 @@ export async function hold<S extends { stop(): Promise<unknown> }>(
     for (const { name, all } of up) {
       const values = all.map((each) => each[figure] as number)
       const ratios = own.map((value, round) => value / (values[round] as number))
-      // To none of something there is no ratio.
+      // There is no ratio to zero.
       const isCompared = name !== first?.name && ratios.every(Number.isFinite)
       const to = isCompared ? `${first?.name} to it: ${formatRange(ratios)}` : ''
       console.log(`    ${name.padEnd(28)} ${formatRange(values).padEnd(26)} ${to}`.trimEnd())
@@ -74,7 +78,7 @@ function formatRange(values: readonly number[]): string {
   return `${digits(median)} (${digits(least)} .. ${digits(most)})`
 }
 
-/** What the figures were measured on. */
+/** Describes the machine that the benchmarks run on. */
 export function machine(): string {
   return `Node ${process.version}, Linux ${release()}, ${cpus().length} x ${cpus()[0]?.model.trim()}, loopback`
 }

@@ -1,4 +1,7 @@
-/** Bench: what preforkd alone needs: memory, also for idle connections, and time to start. */
+/**
+ * Benchmarks the resource use of preforkd alone: startup time, memory, and memory per idle
+ * connection.
+ */
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -11,10 +14,13 @@ import { type Figures, hold } from './contest.js'
 import { beside, type Running, startPreforkd } from './servers.js'
 
 const idleConnections = 10_000
-/** How many of them are opened at once. More would only wait in the backlog. */
+/** How many connections to open at once. More would only wait in the backlog. */
 const together = 50
 
-/** A server that is started in each round: a start is measured, or what was taken once is not given back. */
+/**
+ * A candidate that is restarted in each round, to measure startup or because allocated memory is
+ * never released.
+ */
 function anew(name: string, start: () => Promise<Running>) {
   const use = async <Found>(measure: (server: Running) => Promise<Found>) => {
     const server = await start()
@@ -75,7 +81,7 @@ export async function costs(given: Arguments): Promise<void> {
   })
 }
 
-/** KiB for each connection that has had an answer and is left alone. */
+/** Measures the KiB per keep-alive connection that has had one response and is idle. */
 async function idle({ port, kids }: Running): Promise<number> {
   const sockets: Socket[] = []
   const open = async (count: number) => {
@@ -88,7 +94,7 @@ async function idle({ port, kids }: Running): Promise<number> {
     return sumOf(kids(), /^Pss:\s+(\d+)/gm)
   }
   try {
-    // The first ones pay for what V8 compiles.
+    // Exclude the first connections, whose cost includes V8's compiled code.
     const before = await open(1_000)
     const after = await open(idleConnections)
     const ended = sockets.filter((socket) => socket.destroyed || socket.readableEnded).length
@@ -99,7 +105,7 @@ async function idle({ port, kids }: Running): Promise<number> {
   }
 }
 
-/** What these processes need each, on average. */
+/** The average memory use of these processes. */
 function memoryOf(name: string, pids: readonly number[]): Figures {
   const each = (pattern: RegExp) => sumOf(pids, pattern) / pids.length / 1_024
   return {
@@ -109,7 +115,7 @@ function memoryOf(name: string, pids: readonly number[]): Figures {
   }
 }
 
-/** KiB of all these processes together. */
+/** Sums a field of smaps_rollup over these processes, in KiB. */
 function sumOf(pids: readonly number[], pattern: RegExp): number {
   const lines = pids.flatMap((pid) => [
     ...readOrEmpty(`/proc/${pid}/smaps_rollup`).matchAll(pattern),

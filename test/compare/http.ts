@@ -1,4 +1,7 @@
-/** Bench: HTTP on new and on kept connections: how long others wait for requests that block, and what wrk and ab get. */
+/**
+ * Benchmarks HTTP with and without keep-alive: latency while some requests block, and throughput
+ * under wrk and ab.
+ */
 
 import type { Arguments } from './arguments.js'
 import { ab, askKept, atRate, closing, latenciesOf, NewConnections, wrk } from './clients.js'
@@ -6,7 +9,7 @@ import { type Figures, hold } from './contest.js'
 import { cpuOf, type Running, usualContestants } from './servers.js'
 
 const rate = 300
-/** The part of the requests that blocks its process. */
+/** The fraction of requests that block their process. */
 const slow = 0.1
 
 export async function http(given: Arguments): Promise<void> {

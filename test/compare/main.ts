@@ -1,4 +1,7 @@
-/** `npm run compare`: how preforkd stands beside node:cluster, and what it costs; one bench at a time. */
+/**
+ * `npm run compare`: runs one benchmark, which compares preforkd with other servers or measures its
+ * resource use.
+ */
 
 import { type Arguments, readArguments, usage } from './arguments.js'
 import { behindProxy, reloads } from './behind-proxy.js'

@@ -1,4 +1,4 @@
-/** Bench: messages between a program and its kids. */
+/** Benchmarks messaging between a parent program and its kids. */
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,11 +13,11 @@ const kids = 4
 interface Found {
   readonly perSecond: number
   readonly lost: number
-  /** From each question to its answer, in microseconds. */
+  /** The round-trip time of each request, in microseconds. */
   readonly times: readonly number[]
 }
 
-/** Starts a program with its kids; see served/messages.mjs. */
+/** Starts served/messages.mjs and its kids. */
 async function start(kind: string, dist: string) {
   const program = fork(beside('./served/messages.mjs'), [kind, dist, `${kids}`], { execArgv: [] })
   await within(once(program, 'message'), `${kind} to start`)

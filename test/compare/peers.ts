@@ -1,4 +1,7 @@
-/** Bench: requests a second without keep-alive, beside the servers that a user might pick instead; those that are installed. */
+/**
+ * Benchmarks requests per second without keep-alive against alternative servers, as far as they are
+ * installed.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** Starts nginx or HAProxy in front of servers; they keep their connections, and end idle ones before the servers do. */
+/**
+ * Starts nginx or HAProxy in front of servers. The proxy uses keep-alive, and closes idle
+ * connections before the servers do.
+ */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +13,10 @@ export type ProxyName = 'nginx' | 'haproxy'
 /** A port, or the path of a Unix socket. */
 type Upstream = number | string
 
-/** `workers`: processes of nginx. Each has connections of its own, and gives requests to the server with the fewest. */
+/**
+ * `workers` is the number of nginx workers. Each has its own connections and balances with
+ * least_conn.
+ */
 export async function startProxy(
   name: ProxyName,
   to: readonly Upstream[],
@@ -26,7 +32,7 @@ export async function startProxy(
       return isNginx ? ['nginx', '-c', file, '-p', folder] : ['haproxy', '-db', '-f', file]
     })
     const stop = () => proxy.stop().finally(remove)
-    // The workers of nginx have no environment by which they could be found and killed.
+    // Always stop gracefully: nginx clears its workers' environment, so `kill` could not find them.
     return { ...proxy, stop, kill: stop }
   } catch (error) {
     remove()
@@ -40,7 +46,7 @@ function addressOf(upstream: Upstream, unixPrefix: string): string {
 
 function nginx(folder: string, port: number, to: readonly Upstream[], workers: number): string {
   const places = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-  // As root, its workers would otherwise run as a user who may not connect to a Unix socket.
+  // As root, nginx would run its workers as a user who cannot connect to the Unix socket.
   const user = process.getuid?.() === 0 ? 'user root;\n' : ''
   return `${user}daemon off;
 worker_processes ${workers};

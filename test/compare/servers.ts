@@ -1,4 +1,7 @@
-/** Starts what the benches measure, in the background of this process: a built preforkd, node:cluster, and other programs. */
+/**
+ * Starts the servers under benchmark as child processes: a built preforkd, node:cluster and other
+ * programs.
+ */
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,26 +19,29 @@ import { Started } from '../harness/started.js'
 import type { Arguments } from './arguments.js'
 import type { Contestant } from './contest.js'
 
-/** A server that is up. */
+/** A running server. */
 export interface Running {
   readonly port: number
   readonly pid: number
-  /** Its kids, or the processes of the cluster. */
+  /** The pids of its kids or cluster workers. */
   kids(): number[]
   stop(): Promise<void>
-  /** Ends it and its kids at once. */
+  /** Kills the server and its kids immediately. */
   kill(): Promise<void>
 }
 
-/** How long, in milliseconds, a server may take to start or to stop. */
+/** How long a server may take to start or to stop. */
 const patience = 60_000
 
 export const beside = (file: string) => fileURLToPath(new URL(file, import.meta.url))
 
-/** Where distributions put servers is not in everybody's path. */
+/** Distributions install servers in sbin, which is not in every user's PATH. */
 const usual = { PATH: `${process.env.PATH}:/usr/sbin:/usr/local/sbin` }
 
-/** Starts the command of a built preforkd. @throws Error where there is none, or it does not start */
+/**
+ * Starts the CLI of a built preforkd.
+ * @throws Error if there is no build, or the server does not start
+ */
 export async function startPreforkd(
   dist: string,
   flags: readonly string[],
@@ -53,7 +59,10 @@ export async function startPreforkd(
   )
 }
 
-/** Starts a program that listens at the port that it is told. @throws Error where it does not */
+/**
+ * Starts a program on a free port, which it gets as an argument and in PORT.
+ * @throws Error if it does not listen
+ */
 export async function startProgram(
   wordsFor: (port: number) => readonly string[],
   env: NodeJS.ProcessEnv = {},
@@ -71,7 +80,7 @@ export interface Size {
   readonly slots: number
 }
 
-/** preforkd and node:cluster, with the same handler or app. */
+/** preforkd and both node:cluster modes, all with the same handler. */
 export function usualContestants(given: Arguments, size: Size): Contestant<Running>[] {
   const { protocol, kids, slots } = size
   const flags = ['--listen', '127.0.0.1:0', '--kids', `${kids}`, '--slots', `${slots}`]
@@ -88,7 +97,7 @@ export function usualContestants(given: Arguments, size: Size): Contestant<Runni
   ]
 }
 
-/** Starts node:cluster with a program that listens by itself. */
+/** Starts node:cluster with a program that calls listen(). */
 export function startCluster(
   policy: string,
   processes: number,
@@ -99,13 +108,16 @@ export function startCluster(
   return startProgram(() => words, env)
 }
 
-/** Microseconds of CPU so far: of the parent or primary, and of all processes together. */
+/** CPU time so far in microseconds: of the parent or primary, and of all processes together. */
 export function cpuOf({ pid, kids }: Running): { parent: number; all: number } {
   const of = (pids: readonly number[]) => (costOfAll(pids, 'all').cpuNs ?? 0) / 1_000
   return { parent: of([pid]), all: of([pid, ...kids()]) }
 }
 
-/** Starts a program that ends when this process does, however that ends. `up` settles with its port once it serves. */
+/**
+ * Starts a program that cannot outlive this process. `waitUntilUp` resolves to its port once it
+ * serves.
+ */
 export async function startCommand(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -119,12 +131,13 @@ export async function startCommand(
   const started = new Started(words, { env: launchEnvironment({ ...usual, ...env }), patience })
   const stop = async () => {
     started.signal('SIGTERM')
-    // What other servers leave behind may keep their output open.
+    // Wait for the exit, not for the output to close: other servers may leave processes behind that
+    // hold it open.
     const ended = until(() => started.exit !== undefined, `${program} to end`, patience)
     await ended.finally(() => started.killAll())
   }
   const kill = async () => {
-    // The supervisor comes first, so that it replaces nobody.
+    // Kill the supervisor first, so that it cannot restart the others.
     const pids = started.exit === undefined ? [started.pid, ...started.kids] : []
     killAll(pids)
     await until(() => !pids.some(isAlive), `${program} to end`, patience)

@@ -1,4 +1,7 @@
-/** An app that listens by itself, run as it is in four processes: by preforkd, node:cluster, pm2 and Watt, and each at a port of its own. */
+/**
+ * Runs an unmodified app in four processes: under preforkd, node:cluster, pm2 and Watt, and
+ * standalone with one port per process.
+ */
 
 import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -24,17 +27,20 @@ export const noTelemetry = {
   PM2_DISABLE_VERSION_CHECK: 'true',
 }
 
-/** A contestant that is up. */
+/** A running app. */
 export interface Up {
   readonly ports: readonly number[]
-  /** Replaces all its processes; undefined if that is not measured. */
+  /** Replaces all its processes. Absent if reloads are not benchmarked for it. */
   reload?(): unknown
-  /** Tells its oldest process to end. */
+  /** Sends SIGTERM to its oldest process. */
   endOne?(): unknown
   stop(): Promise<void>
 }
 
-/** Installs the packages, and returns who takes part. Of pm2 and Watt, those that could be installed. */
+/**
+ * Installs the packages, and returns a start function for each candidate. pm2 and Watt are included
+ * only if they could be installed.
+ */
 export function unchanged(given: Arguments): Readonly<Record<string, () => Promise<Up>>> {
   const manifest = { private: true, optionalDependencies: packages }
   const folder = installIn('preforkd-compare', JSON.stringify(manifest))
@@ -51,7 +57,7 @@ export function unchanged(given: Arguments): Readonly<Record<string, () => Promi
   })
   const cluster = (policy: string) => async () =>
     alone(await startCluster(policy, processes, program, { NODE_ENV, HOSTNAME }))
-  /** With a folder of its own, in which it finds the packages. */
+  /** Runs `start` with a temporary folder from which the installed packages resolve. */
   const inFolder = async (start: (own: string) => Promise<Up>) => {
     const own = mkdtempSync(join(folder, 'one-'))
     const remove = () => rmSync(own, { recursive: true, force: true })

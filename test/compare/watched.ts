@@ -1,4 +1,7 @@
-/** Bench: what it costs a server that somebody watches it: a subscriber, and every second a status, samples and metrics. */
+/**
+ * Benchmarks the overhead of monitoring: one event subscriber, plus requests for status, samples
+ * and metrics every second.
+ */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -48,7 +51,7 @@ export async function watched(given: Arguments): Promise<void> {
   }
 }
 
-/** Watches a server at its control socket. Returns what ends that. */
+/** Starts monitoring a server through its control socket. Returns a function that stops it. */
 function watch(socketPath: string, seconds: number): () => void {
   const control = placeOf(`unix:${socketPath}`)
   const subscriber = new Connection(control)

@@ -24,7 +24,7 @@ export type Server = keyof typeof serverNames
 export type Page = keyof typeof pageNames
 export type Route = keyof typeof routeNames
 
-/** Goodput counts from this second of the spike on. */
+/** Goodput is measured from this second of the spike onward. */
 export const settleSeconds = 5
 
 export const usage = `npm run compare -- overload [OPTIONS]
@@ -46,7 +46,10 @@ Watt needs Node.js 22. All servers use the Node.js that runs this command.
 
 export type OverloadArguments = NonNullable<ReturnType<typeof readArguments>>
 
-/** Returns undefined for --help. @throws Error that says which option is wrong */
+/**
+ * Returns undefined for --help.
+ * @throws Error that names the invalid option
+ */
 export function readArguments(args: readonly string[]) {
   const { values } = parseArgs({
     args: [...args],
@@ -93,7 +96,7 @@ export function readArguments(args: readonly string[]) {
     throw new Error('the server "baseline" needs --baseline')
   }
   return {
-    /** Each is undefined if its flag was not given. */
+    /** Each list is undefined if its flag was not given. */
     lists: {
       servers,
       pages: keys('pages', pageNames),
@@ -111,7 +114,7 @@ export function readArguments(args: readonly string[]) {
   }
 }
 
-/** Takes a checkout, or its folder `dist`. */
+/** Accepts either a checkout or its `dist` folder. */
 function distIn(folder: string): string {
   const found = [resolve(folder, 'dist'), resolve(folder)].find((dist) =>
     existsSync(join(dist, 'cli/main.js')),

@@ -1,4 +1,4 @@
-/** Bench: goodput when more is offered than a server can serve, and clients hang up. */
+/** Benchmarks goodput when the offered load exceeds the server's capacity and clients time out. */
 
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -22,10 +22,13 @@ import { plot } from './plot.js'
 import { installPackages, startTarget, type Target, whyNot } from './servers.js'
 
 const capacitySeconds = 6
-/** under-pressure samples once a second, and must forget the warm-up. */
+/**
+ * A pause after the warm-up, because Fastify's under-pressure samples once per second and must
+ * forget it.
+ */
 const restMs = 1_200
 
-/** What servers are measured on together. */
+/** The conditions under which a group of servers is measured. */
 interface Setup {
   readonly given: OverloadArguments
   readonly folder: string
@@ -63,7 +66,9 @@ export async function overload(args: readonly string[]): Promise<void> {
   console.log(`\n${formatTables(cells)}\n\nThe plot is in ${svg}.`)
 }
 
-/** A line of JSON for each cell, so that a run that is interrupted loses nothing. */
+/**
+ * Reads a results file. It has one JSON line per cell, so that an interrupted run loses nothing.
+ */
 function readResults(file: string): Cell[] {
   const lines = readFileSync(file, 'utf8').split('\n').filter(Boolean)
   try {
@@ -73,7 +78,7 @@ function readResults(file: string): Cell[] {
   }
 }
 
-/** Adds its cells to `all`. A page keeps the capacity that it has there. */
+/** Appends new cells to `all`. If `all` already has a capacity for a page, that is reused. */
 async function measure(given: OverloadArguments, all: Cell[]): Promise<void> {
   const { lists, results, baseline } = given
   console.log(machine())
@@ -108,7 +113,7 @@ async function measure(given: OverloadArguments, all: Cell[]): Promise<void> {
   }
 }
 
-/** The saturation rate of the baseline, or else of our preforkd, without a proxy. */
+/** Measures the saturation rate of the baseline, or else of this build, without a proxy. */
 async function capacityOf(given: OverloadArguments, folder: string, page: Page): Promise<number> {
   const target = await startTarget(given, folder, { server: 'baseline', page, route: 'direct' })
   const capacity = await saturationRate(target.port, capacitySeconds).finally(target.kill)
@@ -116,7 +121,7 @@ async function capacityOf(given: OverloadArguments, folder: string, page: Page):
   return capacity
 }
 
-/** Offers one load after the other. A server that has not recovered from one is started anew. */
+/** Offers each load in turn. A server that has not recovered from one load is restarted. */
 async function measureTogether(setup: Setup, servers: readonly Server[]): Promise<void> {
   const { given, folder, page, route, capacity, keep } = setup
   const targets = new Map<Server, Target>()
@@ -129,7 +134,8 @@ async function measureTogether(setup: Setup, servers: readonly Server[]): Promis
 
       const recoverySeconds = load > 0.5 ? given.recoverySeconds : 0
       const spike = { capacity, load, seconds: given.seconds, recoverySeconds }
-      // Every server gets the same arrivals. Those of one group are a little apart, for the clients' sake.
+      // Every server gets the same arrivals. Within a group they are staggered, to spread the
+      // clients' CPU use.
       const arrivals = arrivalsOf(spike, randomFrom(1))
       const cells = await Promise.all(
         [...targets].map(async ([server, { port }], at): Promise<Cell> => {

@@ -1,4 +1,4 @@
-/** The arithmetic of the overload bench. */
+/** Tests the statistics of the overload benchmark. */
 
 import { test } from 'tap'
 import { arrivalsOf, type Cell, figuresOf, formatTables, type Outcome } from './figures.js'
@@ -12,7 +12,7 @@ const served = (dueAt: number, ms: number): Outcome => ({
 })
 const failed = (dueAt: number): Outcome => ({ dueAt, sentAt: dueAt, servedAt: undefined })
 
-void test('overload bench: the spike has its load, and the time after it half the capacity', async (t) => {
+void test('overload bench: arrivals match the load during the spike, and half the capacity after it', async (t) => {
   const arrivals = arrivalsOf(spike, () => 0.5)
   const inSpike = arrivals.filter((at) => at < 7_000).length
   t.strictSame([inSpike, arrivals.length - inSpike], [35, 3])

@@ -1,4 +1,7 @@
-/** When the requests of the overload bench arrive, and the figures of what became of them. Pure. */
+/**
+ * Generates the arrival times of the overload benchmark, and computes and formats its statistics.
+ * Pure.
+ */
 
 import { aligned } from '../../../src/columns.js'
 import {
@@ -11,34 +14,37 @@ import {
   settleSeconds,
 } from './arguments.js'
 
-/** Times are milliseconds since the spike began. */
+/** The timestamps of one request, in milliseconds since the start of the spike. */
 export interface Outcome {
   readonly dueAt: number
   readonly sentAt: number
-  /** Undefined unless a whole response with status 200 came before the client hung up. */
+  /** undefined unless a complete 200 response arrived before the client timed out. */
   readonly servedAt: number | undefined
 }
 
 export interface Spike {
-  /** Requests a second. */
+  /** In requests per second. */
   readonly capacity: number
   /** A multiple of the capacity. */
   readonly load: number
   readonly seconds: number
-  /** Of half load after the spike. */
+  /** The duration of the half load that follows the spike. */
   readonly recoverySeconds: number
 }
 
 type Figures = ReturnType<typeof figuresOf>
 
-/** One server under one load, as it is kept in a file of results. */
+/** The result of one server under one load, as stored in the results file. */
 export interface Cell extends Spike, Figures {
   readonly server: Server
   readonly page: Page
   readonly route: Route
 }
 
-/** Random arrivals, but the exact number in each second: a short run must offer the load it names. */
+/**
+ * Random arrival times with an exact count in each second, so that even a short run offers its
+ * nominal load.
+ */
 export function arrivalsOf(spike: Spike, random: () => number): number[] {
   const arrivals: number[] = []
   let owed = 0
@@ -62,11 +68,14 @@ export function figuresOf(spike: Spike, outcomes: readonly Outcome[]) {
   const recoveryMs = lastFailure - end
   const hasRecovered = recoveryMs <= 1_000 * Math.max(0, spike.recoverySeconds - 1)
   return {
-    /** Responses a second that reached a waiting client, as a share of the capacity. */
+    /** Responses per second that reached a waiting client, as a fraction of the capacity. */
     goodput: latencies.length / (spike.seconds - settleSeconds) / spike.capacity,
-    /** Of those responses; null if there were none. */
+    /** The median latency of those responses; null if there were none. */
     p50Ms: percentile(latencies, 0.5),
-    /** From the end of the spike to the last request that failed; null without a good last second. */
+    /**
+     * From the end of the spike to the last failed request; null if the last second still had
+     * failures.
+     */
     recoveryMs: hasRecovered ? recoveryMs : null,
     /** How late the clients sent their requests, at the 99th percentile. */
     lagMs:
@@ -81,7 +90,7 @@ function percentile(values: number[], share: number): number | null {
   return values.sort((a, b) => a - b)[Math.floor(values.length * share)] ?? null
 }
 
-/** Clients that are later than this were short of CPU, and the servers probably too. */
+/** More lag than this means that the clients were short of CPU, and probably the servers too. */
 const maxLagMs = 50
 
 export function formatCell({ goodput, p50Ms, recoveryMs, recoverySeconds, lagMs }: Cell): string {
@@ -92,7 +101,7 @@ export function formatCell({ goodput, p50Ms, recoveryMs, recoverySeconds, lagMs 
   return `${goodput.toFixed(2)} / ${p50} / ${recovery}${lagMs > maxLagMs ? ' !' : ''}`
 }
 
-/** The values of `names` that some cell has, in the order of `names`. */
+/** The keys of `names` that occur in `found`, in the order of `names`. */
 export function present<Key extends string>(
   names: Record<Key, string>,
   found: readonly Key[],
@@ -100,7 +109,7 @@ export function present<Key extends string>(
   return (Object.keys(names) as Key[]).filter((key) => found.includes(key))
 }
 
-/** The cells of each page and route. */
+/** Groups the cells by page and route. */
 export function panelsOf(cells: readonly Cell[]) {
   const routes = present(
     routeNames,

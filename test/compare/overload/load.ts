@@ -1,4 +1,7 @@
-/** The clients of the overload bench. They share the cores with the servers, so they parse little. */
+/**
+ * The clients of the overload benchmark. They share CPUs with the servers, so they parse as little
+ * as possible.
+ */
 
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,7 +16,10 @@ export type Address = number | string
 const request = Buffer.from('GET /computes HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n')
 const buffer = Buffer.allocUnsafe(256 * 1024)
 
-/** One request on a new connection. Returns the head of a response with status 200, or undefined. */
+/**
+ * Sends one request on a new connection. Resolves to the response head if the status is 200, or
+ * else undefined.
+ */
 function get(address: Address): Promise<string | undefined> {
   return new Promise((resolve) => {
     let head: string | undefined
@@ -36,7 +42,10 @@ function get(address: Address): Promise<string | undefined> {
   })
 }
 
-/** Sends a request at each of these times, in ms from now, whatever became of the earlier ones. */
+/**
+ * Sends a request at each of these times (ms from now), regardless of earlier responses: an open
+ * loop.
+ */
 export async function offer(port: number, arrivals: readonly number[]): Promise<Outcome[]> {
   const start = performance.now()
   const elapsed = () => performance.now() - start
@@ -65,7 +74,10 @@ async function closedLoop(
   await Promise.all(Array.from({ length: clients }, client))
 }
 
-/** Lasts until each worker has served so many requests. @throws Error after a minute */
+/**
+ * Sends requests until each worker has served `requestsEach`.
+ * @throws Error after one minute
+ */
 export async function warmUp(
   address: Address,
   workers: number,
@@ -83,7 +95,10 @@ export async function warmUp(
   if (!isWarm()) throw new Error(`not all ${workers} workers have served requests after a minute`)
 }
 
-/** Responses a second with enough clients to keep every worker busy. The first 2 s do not count. */
+/**
+ * Measures responses per second with enough clients to keep every worker busy, ignoring the first 2
+ * s.
+ */
 export async function saturationRate(port: number, seconds: number): Promise<number> {
   const from = performance.now() + 2_000
   const to = from + 1_000 * seconds

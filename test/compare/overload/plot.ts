@@ -1,11 +1,12 @@
-/** Draws goodput against offered load as SVG: a panel for each page and route. Pure. */
+/** Plots goodput against offered load as SVG, with a panel for each page and route. Pure. */
 
 import { type Server, serverNames } from './arguments.js'
 import { type Cell, loadsOf, panelsOf, present } from './figures.js'
 
 /*
- * A page's theme need not be that of the system, so a media query cannot tell the background. There
- * is none, and every color has a contrast of at least 3 to both white and black.
+ * The theme of a web page can differ from the system's, so a media query cannot determine the
+ * background. The plot is therefore transparent, and every color has a contrast ratio of at least 3
+ * against both white and black.
  */
 const ink = '#777f89'
 const styles: Record<Server, { readonly color: string; readonly marker: string }> = {
@@ -100,7 +101,7 @@ function drawPanel(
   const y = (goodput: number) =>
     bottom - ((bottom - panel.top) * Math.min(goodput, 1.15)) / maxGoodput
   const lines = servers.map((server, at) => {
-    // Equal results would hide each other, so each series but the first is moved aside a little.
+    // Equal results would overlap, so each series after the first is shifted sideways a little.
     const dodge = 3 * Math.ceil(at / 2) * (at % 2 === 0 ? -1 : 1)
     const points = cells
       .filter((cell) => cell.server === server)

@@ -1,4 +1,7 @@
-/** Starts the servers of the overload bench: each with two workers and otherwise its defaults. */
+/**
+ * Starts the servers of the overload benchmark, each with two workers and otherwise default
+ * settings.
+ */
 
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,27 +15,28 @@ import { type Address, warmUp } from './load.js'
 
 const workers = 2
 
-/** A server that is warm, with nginx if its route has it. */
+/** A warmed-up server, behind nginx if the route requires it. */
 export interface Target {
   readonly port: number
-  /** Does not drain: a collapsed server has minutes of work left. */
+  /** Kills without draining, because a collapsed server has minutes of work queued. */
   kill(): Promise<void>
 }
 
-/** Installs third parties' packages outside the project, and returns their folder. */
+/** Installs the third-party packages outside the project, and returns their folder. */
 export function installPackages(): string {
   return installIn(
     'preforkd-overload',
     JSON.stringify({
       private: true,
-      // npm leaves out what needs a later Node.js, so another one must install again.
+      // npm skips optional packages that need a newer Node.js, so a different version must trigger
+      // a reinstall.
       description: `for Node.js ${process.versions.node.split('.')[0]}`,
       optionalDependencies: { ...packages, fastify: '5.12.8', '@fastify/under-pressure': '9.2.0' },
     }),
   )
 }
 
-/** Why a server cannot take part; undefined if it can. */
+/** Returns why a server cannot be benchmarked, or undefined if it can. */
 export function whyNot(folder: string, server: Server, route: Route): string | undefined {
   if (server === 'watt' && route === 'nginx-unix') return 'it listens only at ports'
   const needs: Partial<Record<Server, string>> = {
@@ -75,7 +79,7 @@ export async function startTarget(
       return typeof address === 'number' ? address : 0
     })
     running.push(app)
-    // Not through nginx, whose kept connections may all end up at one worker.
+    // Bypass nginx, whose keep-alive connections could all end up in one worker.
     await warmUp(address, workers, page === 'next' ? 30 : 5)
     const front = route === 'direct' ? app : await startProxy('nginx', [address])
     if (front !== app) running.push(front)

@@ -1,4 +1,7 @@
-/* Kids that block in accept and answer every request at once: about the most that a machine can do. PORT PROCESSES */
+/*
+ * A preforking C server whose kids block in accept and respond at once: an upper bound for the
+ * machine. Usage: accepts PORT PROCESSES
+ */
 #include <arpa/inet.h>
 #include <signal.h>
 #include <stdio.h>

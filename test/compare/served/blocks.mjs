@@ -1,4 +1,7 @@
-/** The same answer as everybody's, by a blocking handler: reads a request, writes the response, and ends. */
+/**
+ * A blocking handler that reads one request and sends the same response as the other benchmark
+ * servers.
+ */
 
 const answer = 'HTTP/1.1 200 OK\r\nContent-Length: 1\r\nConnection: close\r\n\r\nx'
 

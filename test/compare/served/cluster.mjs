@@ -1,4 +1,7 @@
-/** node:cluster as its users have it, for a program that listens by itself. Run as: cluster.mjs rr|none PROCESSES PROGRAM */
+/**
+ * A typical node:cluster primary for a program that calls listen(). Usage: cluster.mjs rr|none
+ * PROCESSES PROGRAM
+ */
 
 import cluster from 'node:cluster'
 
@@ -8,7 +11,7 @@ cluster.setupPrimary({ exec, args: [] })
 for (let i = 0; i < Number(processes); i++) cluster.fork()
 cluster.on('exit', (gone) => gone.exitedAfterDisconnect || cluster.fork())
 
-// A new process for each old one, which is disconnected when the new one listens.
+// Rolling restart: fork a new worker, and disconnect an old one once the new one listens.
 process.on('SIGHUP', async () => {
   for (const old of Object.values(cluster.workers)) {
     const next = cluster.fork()

@@ -1,4 +1,4 @@
-/** An app of Express that listens by itself, as users have it; some of its requests block the process. */
+/** A typical Express app that calls listen(). Requests to /slow block the process. */
 
 import express from 'express'
 import { block } from './tcp.mjs'

@@ -1,4 +1,6 @@
-/** The same handler or app, by a server that listens by itself: for node:cluster. */
+/**
+ * Serves the benchmark's TCP or HTTP handler from a server that calls listen(), for node:cluster.
+ */
 
 import http from 'node:http'
 import net from 'node:net'

@@ -1,11 +1,17 @@
-/** The kid's side of the messages bench: a handler of preforkd, and what a process of node:cluster does too. */
+/**
+ * The kid's side of the messaging benchmark: a preforkd handler, whose `flood` the node:cluster
+ * workers use too.
+ */
 
 export { default } from './tcp.mjs'
 
-/** What is sent: small, as most messages are. */
+/** A small payload, as most messages are. */
 const small = { path: '/fast', status: 200, milliseconds: 1.5 }
 
-/** Sends for so long. `send` returns undefined, or a promise that settles when more may be sent. */
+/**
+ * Sends messages for the given time. `send` returns a promise if the sender must wait for
+ * backpressure.
+ */
 export async function flood(milliseconds, send) {
   const until = performance.now() + milliseconds
   let sent = 0

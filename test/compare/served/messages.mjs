@@ -1,4 +1,7 @@
-/** A program that talks with its kids: those of preforkd, or of node:cluster. Forked by messages.ts: preforkd|rr|none DIST KIDS */
+/**
+ * The parent's side of the messaging benchmark, with preforkd or node:cluster. Forked by
+ * messages.ts with the arguments preforkd|rr|none DIST KIDS.
+ */
 
 import cluster from 'node:cluster'
 import { once } from 'node:events'
@@ -9,7 +12,7 @@ import handle, { flood } from './messages-kid.mjs'
 const [kind, dist, kids] = process.argv.slice(2)
 process.on('disconnect', () => process.exit())
 
-/** How many messages of node:cluster may be on their way before its sender waits for one. */
+/** How many node:cluster messages may be in flight before the sender waits. */
 const window = 256
 
 async function preforkd(heard) {
@@ -44,7 +47,7 @@ async function withCluster(heard) {
   }
 }
 
-/** A process of node:cluster. */
+/** Runs in a node:cluster worker. */
 function serve() {
   let open = 0
   let goOn = () => {}
@@ -65,7 +68,10 @@ function serve() {
   createServer(handle).listen(0, '127.0.0.1')
 }
 
-/** Answers the bench, one question at a time: the milliseconds of a measurement. */
+/**
+ * Runs one measurement for each message from the benchmark, which holds its duration in
+ * milliseconds.
+ */
 async function lead() {
   let ticks = 0
   let sent = 0

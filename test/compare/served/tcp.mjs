@@ -1,11 +1,14 @@
-/** What every contestant serves over TCP: one byte in, one byte out, and for `b` a synchronous sleep in between. */
+/**
+ * The TCP handler that all benchmark candidates serve: it reads one byte and writes one, and blocks
+ * first if the byte is `b`.
+ */
 
-/** How long, in milliseconds, a connection or request that blocks its process does so. */
+/** How long a slow connection or request blocks its process. */
 const blockFor = 50
 
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 
-/** A sleep, not a computation: with it cores are not what is measured. */
+/** Sleeps instead of computing, so that the benchmark does not depend on the number of CPUs. */
 export function block() {
   Atomics.wait(nobody, 0, 0, blockFor)
 }

@@ -1,4 +1,4 @@
-/** The page in Fastify, with the two limits for the event loop that under-pressure's README shows. */
+/** Serves the page with Fastify, using the two event loop limits from under-pressure's README. */
 
 import { listenOptions, page, requirePackage } from './page.mjs'
 

@@ -1,4 +1,4 @@
-/** The page in a plain server of node:http. */
+/** Serves the page with a plain node:http server. */
 
 import http from 'node:http'
 import { listenOptions, page } from './page.mjs'

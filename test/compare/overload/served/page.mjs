@@ -1,4 +1,7 @@
-/** The page of the overload bench, as a request handler: Next.js if NEXT_APP names its folder. */
+/**
+ * The request handler of the overload benchmark: Next.js if NEXT_APP names its folder, or else a
+ * synthetic page.
+ */
 
 import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -6,7 +9,7 @@ import { threadId } from 'node:worker_threads'
 
 const { ADDRESS, NEXT_APP, PACKAGES } = process.env
 
-/** Loads a package that the bench has installed outside the project. */
+/** Loads a package that the benchmark has installed outside the project. */
 export const requirePackage = createRequire(`${PACKAGES}/`)
 
 export const listenOptions = /^\d+$/.test(ADDRESS)
@@ -16,8 +19,9 @@ export const listenOptions = /^\d+$/.test(ADDRESS)
 const neverNotified = new Int32Array(new SharedArrayBuffer(4))
 
 /**
- * Two queries of 10 ms, each followed by 20 ms of rendering, so a process serves 25 a second. The
- * rendering holds the event loop without using a core: several servers can be measured at once.
+ * Two queries of 10 ms, each followed by 20 ms of rendering, so one process serves 25 requests per
+ * second. The rendering blocks the event loop without using a CPU, so several servers can be
+ * measured at once.
  */
 async function synthetic(_request, response) {
   for (let part = 0; part < 2; part++) {
@@ -36,7 +40,7 @@ async function loadNext() {
 const render = NEXT_APP ? await loadNext() : synthetic
 
 export function page(request, response) {
-  // The warm-up lasts until every worker has answered.
+  // The warm-up uses this header to wait until every worker has responded.
   response.setHeader('x-worker', `${process.pid}.${threadId}`)
   return render(request, response)
 }
