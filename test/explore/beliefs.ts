@@ -1,4 +1,7 @@
-/** What a simulated kid and its parent believe: whether it is true, and whether they believe the same. */
+/**
+ * Checks that a simulated kid's counts match its connections, and that the parent's counts match
+ * the kid's.
+ */
 
 import type { State } from '../../src/core/scoreboard.js'
 import { PARKED_SEQ } from '../../src/protocol/limits.js'
@@ -8,11 +11,11 @@ import type { Kid } from '../../src/tools/simulate/kid.js'
 interface Believing {
   readonly kids: ReadonlyMap<number, Kid>
   readonly parent: { readonly state: State }
-  /** The numbers of kids that have done what they must not. */
+  /** The numbers of the kids that have violated the protocol on purpose. */
   readonly guilty: ReadonlySet<number>
 }
 
-/** What is wrong between a kid's book and its connections. */
+/** The mismatches between a kid's slot scheduler and its actual connections. */
 export function bookFaults({ number, book, connections }: Kid): string[] {
   let [working, further, parked, waiting, queued] = [0, 0, 0, 0, 0]
   for (const { works, waits } of connections) {
@@ -40,10 +43,13 @@ export function bookFaults({ number, book, connections }: Kid): string[] {
   return wrong.map((what) => `the book of kid ${number} is wrong about ${what}`)
 }
 
-/** What the parent believes or is about to hear is what the kid has told it. */
+/**
+ * Checks that the parent's count, plus the statuses still in the pipe, equals what the kid has
+ * reported.
+ */
 export function misunderstanding({ number, world, book }: Kid, { kids }: State): string[] {
   const record = kids.get(number)
-  // What the parent has of a half line is not in the pipe any more.
+  // Skip this if the parent holds a partial line, which is no longer in the pipe.
   if (record === undefined || record.stage === 'killed' || world.statuses.isCut) return []
   let held = record.held
   for (const text of world.statuses.text.split('\n')) {
@@ -60,7 +66,7 @@ export function misunderstanding({ number, world, book }: Kid, { kids }: State):
   return [`kid ${number} has told of ${book.toldWorking} in slots, and the parent hears of ${held}`]
 }
 
-/** What is wrong between the kids of a world and their parent. Who has lied is not asked. */
+/** All inconsistencies between the kids and their parent. Misbehaving kids are skipped. */
 export function faultsBetween({ kids, parent, guilty }: Believing): string[] {
   const honest = [...kids.values()].filter(({ isAlive, number }) => isAlive && !guilty.has(number))
   return honest.flatMap((kid) => [...bookFaults(kid), ...misunderstanding(kid, parent.state)])

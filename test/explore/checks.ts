@@ -1,4 +1,4 @@
-/** What a simulated server promises, checked while it runs: to its clients, its kids and its operator. */
+/** Checks a running simulated server's guarantees to its clients, its kids and its operator. */
 
 import type { Counters } from '../../src/core/counters.js'
 import type { Effect, Event } from '../../src/core/events.js'
@@ -20,22 +20,21 @@ import { bookFaults, misunderstanding } from './beliefs.js'
 import type { Fault } from './faults.js'
 import type { Plan } from './plan.js'
 
-/** How many events there are between two looks at the whole state. */
+/** The number of events between two full checks, and between two checks of waiting requests. */
 const every = 1_000
 const often = 20
-/** How many lines a trace has. */
 const longestTrace = 200
 const never = Number.POSITIVE_INFINITY
 
-/** How long, in milliseconds, it may take until an idle kid is ordered. Listeners rest for 100 ms at most. */
+/** How long it may take until an idle kid is ordered. A listener backs off for at most 100 ms. */
 const longestOrder = 150
-/** How long, in milliseconds, a kid may keep a free slot for an order while a request waits. */
+/** How long a kid may reserve a free slot for an order while a request waits. */
 const longestKept = 20
-/** How long, in milliseconds, an app may work on after connectionTimeout, and its kid may take to notice. */
+/** How long after connectionTimeout an app may keep working before its kid notices. */
 const overtime = 600
-/** How early, in milliseconds, a timer may come. */
+/** How early a timer may fire. */
 const early = 2
-/** With these, orders may rightly take longer. */
+/** Faults that legitimately delay orders. */
 const holdsUp: ReadonlySet<Fault> = new Set<Fault>([
   'the parent is held up',
   'the machine sleeps',
@@ -44,7 +43,7 @@ const holdsUp: ReadonlySet<Fault> = new Set<Fault>([
   'accepts fail',
 ])
 
-/** With these, a kid may rightly be late with everything. */
+/** Faults that legitimately delay everything in a kid. */
 const holdsKidUp: ReadonlySet<Fault> = new Set<Fault>([
   ...(['kids answer late', 'kids are stopped', 'kids block', 'pipes are small'] as const),
   ...(['the machine sleeps', 'others take the cores', 'kids have no core'] as const),
@@ -54,15 +53,24 @@ export const noFates: Record<Fate, number> = {
   ...{ done: 0, cut: 0, skip: 0, lost: 0, shed: 0, abandoned: 0, 'handed over': 0 },
 }
 
-/** If nothing goes wrong, an order finds nothing if it was late, at the end of a rush, or if a kept connection has taken the slot. */
+/**
+ * Without faults, an order is empty only if it was late, at the end of a burst, or if a resumed
+ * connection took the slot.
+ */
 function mostEmpty({ accepted, late }: Counters, { pressure }: CoreSettings): number {
   return late + accepted / (pressure ? 4 : 25) + 5
 }
 
-/** What a kid has at least to answer, in milliseconds, once it has a core; and what a parent may take to write an order. */
+/**
+ * The minimum time for a kid to answer once it has a CPU, and the time for the parent to write an
+ * order.
+ */
 const oneTurn = 10
 
-/** How long, in milliseconds, a kid may take for an answer. With several slots, its other clients would lose more. */
+/**
+ * How long a kid may take to answer. With several slots it gets longer, because a kill would hit
+ * its other clients.
+ */
 function patienceWith({ slots, acceptGiven, lateAfter, acceptTimeout, hangTimeout }: CoreSettings) {
   const isPatient = slots > 1 && !acceptGiven && lateAfter < never
   return isPatient ? hangTimeout : acceptTimeout
@@ -73,10 +81,10 @@ function sum(counts: Readonly<Record<string, number>>): number {
 }
 
 export interface How {
-  /** Whether it is written down, and whether all is checked at each step. */
+  /** Whether to record a trace, and whether to check all invariants at each step. */
   readonly isTraced?: boolean
   readonly isThorough?: boolean
-  /** In place of the core's own step. */
+  /** A replacement for the core's step function. */
   readonly core?: Step
 }
 
@@ -85,7 +93,7 @@ export class Checks {
   readonly trace: string[] = []
   server: Server | undefined
   readonly #core: Step
-  /** How many orders have reached a kid, and how often the parent was awake. */
+  /** How many orders have reached a kid, and how many turns the parent has run. */
   #orders = 0
   #turns = 0
   readonly #isTraced: boolean
@@ -105,7 +113,7 @@ export class Checks {
     this.#isThorough = isThorough
   }
 
-  /** A step of the core. Looks at what it has touched, and at all if it is to be thorough. */
+  /** Runs a step of the core, and checks the affected kid or, in thorough mode, everything. */
   readonly step = (state: State, event: Event, now: number): Effect[] => {
     const before = this.#isThorough ? cloneState(state) : undefined
     const effects = this.#core(state, event, now)
@@ -126,14 +134,14 @@ export class Checks {
     return effects
   }
 
-  /** After each event of the world. */
+  /** Runs the periodic checks. Call this after each simulated event. */
   lookAround(): void {
     const { happened } = (this.server as Server).clock
     if (happened % often === 0) this.#lookAtRequests()
     if (happened % every === 0) this.lookAtAll()
   }
 
-  /** Whether a kid with nothing to do has kept something back: a request although it has a free slot, or its news. */
+  /** Checks that no sleeping kid holds back a status, or a request for which it has a free slot. */
   #lookAtRequests(): void {
     const { processes, now } = this.server as Server
     for (const [kid, { doing, isStopped, sleptAt }] of processes) {
@@ -149,7 +157,7 @@ export class Checks {
     }
   }
 
-  /** Whether the kid has let a connection have its slot for too long. */
+  /** Checks that a kid has enforced connectionTimeout. */
   #lookAtLimits(kid: Kid): void {
     const { now, parent, processes } = this.server as Server
     const { kidEndsConnections, connectionTimeout } = parent.state.settings
@@ -174,14 +182,15 @@ export class Checks {
     }
   }
 
-  /** Whether somebody waits at a listener although a kid has had nothing to do for long enough. */
+  /** Checks that no client waits at a listener while a kid has been idle for long enough. */
   lookAtBacklog(listener: number): void {
     const { backlogs, processes, now, parent } = this.server as Server
     const { phase, settings } = parent.state
     const cameAt = backlogs[listener]?.[0]?.cameAt ?? now
-    // Where the length of a backlog is unknown, there is one order at a time.
+    // With a backlog of unknown length, only one order is open at a time.
     if (now - cameAt < longestOrder || phase !== 'running' || !settings.depthKnown[listener]) return
-    // With a limit of orders, and in the classic round, kids rightly rest until others have answered.
+    // With maxOrders, and in the classic round, kids legitimately stay idle until others have
+    // answered.
     if (settings.lateAfter === never || settings.maxOrders < never) return
     if (this.#plan.faults.some((fault) => holdsUp.has(fault))) return
     for (const [kid, { doing, isStopped, sleptAt }] of processes) {
@@ -193,7 +202,7 @@ export class Checks {
     }
   }
 
-  /** With shedAfter, only those are shed who have waited so long. */
+  /** Checks that shedAfter sheds only clients that have waited that long. */
   shed({ cameAt }: Client): void {
     const { now, parent } = this.server as Server
     const { shedAfter } = parent.state.settings
@@ -202,7 +211,7 @@ export class Checks {
     if (waited < shedAfter) this.faults.push(`a client was shed after ${waited} ms`)
   }
 
-  /** Only what takes too long is cut. */
+  /** Checks that only connections that exceeded connectionTimeout are cut. */
   readonly cut = ({ since, endedAt, endedAtWork, guest }: Visit): void => {
     const { connectionTimeout } = (this.server as Server).parent.state.settings
     const took = endedAtWork ? endedAt - since : 0
@@ -210,13 +219,16 @@ export class Checks {
     this.faults.push(`client ${guest.number} was cut after ${Math.round(took)} ms`)
   }
 
-  /** A kid that has not answered for long is dead, or it may block and has had no whole turn of its event loop since. */
+  /**
+   * Checks that a kid with a long-overdue order is either killed, or is allowed to block and still
+   * blocked.
+   */
   #lookAtOrders(): void {
     const { now, parent, processes, kids: alive } = this.server as Server
     const { settings, kids } = parent.state
     if (this.#plan.faults.some((fault) => holdsUp.has(fault))) return
     for (const { number, order, stage, patience: own } of kids.values()) {
-      // A kid without a core gets more time, again and again.
+      // A CPU-starved kid gets up to ten times as long.
       const patience = patienceWith(settings) + 10 * settings.acceptTimeout
       if (order === undefined || stage === 'killed' || now - order.at <= patience) continue
       if (this.#guilty.has(number)) continue
@@ -226,7 +238,7 @@ export class Checks {
     }
   }
 
-  /** Everybody was served, and nothing is under way. */
+  /** Whether all clients were served and nothing is in progress. */
   isCalm(): boolean {
     const { parent, backlogs, kids } = this.server as Server
     if (backlogs.some(({ length }) => length > 0) || parent.state.phase === 'parked') return false
@@ -236,7 +248,7 @@ export class Checks {
     return true
   }
 
-  /** The counters of the core add up to what clients saw. */
+  /** Checks that the core's counters match what the clients saw. */
   count(fates: Record<Fate, number>): void {
     const { clients, parent, service, now } = this.server as Server
     const { counters, settings } = parent.state
@@ -244,15 +256,16 @@ export class Checks {
     const told = counters.done + counters.cut + counters.skipped
     const unheard = served + fates.lost - counters.accepted
     const isFair = this.#plan.faults.length === 0
-    // In a shortage, each kid tries again at most ten times a second.
+    // During a shortage, each kid retries at most ten times per second.
     const tries = (now / 100) * settings.maxKids
-    // A kid that has closed its pipes accepts on for a standing order, and nobody hears of it.
-    // One that is killed for its lines may have served more at once than it has slots, if it blocks: the rest is not read.
+    // A kid that has closed its pipes keeps accepting for a standing order without reporting it. A
+    // sequential kid that is killed for its lines may have served more than its slots, because the
+    // rest of its pipe is not read.
     const isUnread = settings.inTurn && this.#plan.faults.includes('kids talk nonsense')
     const isHeard = !isUnread && !this.#plan.faults.includes('kids close their pipes')
-    // Where the length of a backlog is unknown, one client is shed in a turn.
+    // With a backlog of unknown length, one client is shed per turn.
     const { orders, spawns, shed } = counters
-    // With shedAfter, the parent looks ten times in that time whether somebody has waited for so long.
+    // With shedAfter, the parent wakes up ten times per period to check the backlog.
     const looks = now / Math.min(100, settings.shedAfter / 10)
     const causes = service.answered + orders + spawns + shed + looks
     const rules: Record<string, boolean> = {
@@ -287,20 +300,22 @@ export class Checks {
     const orderedAt = state.kids.get(effect.kid)?.order?.at ?? now
     const oldest = Math.min(...[...kid.connections].map(({ held }) => (held as Visit).since))
     const isHeldUp = process.doing !== 'sleeps' || process.isStopped
-    // It would answer if it had a core. One that has blocked until just now, or until its time was over, has had its time.
+    // It would answer if it had a CPU. A kid that was blocked until just now, or until its timeout,
+    // does not count as starved.
     const isStarved =
       process.doing === 'waits' &&
       !process.isStopped &&
       process.waitsSince < Math.min(now - oneTurn, orderedAt + patienceWith(settings))
     const servesSeveral = settings.slots > 1
     const isRight = {
-      // It has had no whole turn of its event loop since the order has left the parent, or has read half of it and blocks.
+      // The kid has had no full event loop turn since the order was written, or it read half of the
+      // order and then blocked.
       'accept timeout':
         !isStarved &&
         (process.turnedBefore <= orderedAt + oneTurn || kid.world.orders.isCut) &&
         now - orderedAt >= patienceWith(settings),
       'ready timeout': !kid.isUp,
-      // It may have ended, but the kid could not say so.
+      // The connection may have ended without the kid being able to report it.
       'connection timeout':
         now - oldest >= settings.connectionTimeout || (isHeldUp && now - process.turnedBefore > 10),
       hangs:

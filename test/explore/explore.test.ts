@@ -1,4 +1,7 @@
-/** The parent and its kids keep their rules, in whatever order things happen. `npm run explore` goes further. */
+/**
+ * Tests the invariants of the parent and its kids under any ordering of events. `npm run explore`
+ * goes further.
+ */
 
 import t from 'tap'
 import { planOf } from './plan.js'
@@ -7,22 +10,25 @@ import { spaces } from './spaces.js'
 import { play } from './story.js'
 import { walk } from './walk.js'
 
-/** How many walks and stories; RUNS=5000 for a night. */
+/** The number of random walks and simulations. Use RUNS=5000 for an overnight run. */
 const runs = Number(process.env.RUNS ?? 15)
 
-t.test('no order of events breaks a rule, and everyone is served', async (t) => {
-  // The others are in further.test.ts.
-  const { settings, scope } = spaces[0]
-  const { isCut, faults } = explore(settings, scope, (states) => states > 2_000)
-  t.strictSame(faults, [])
-  t.notOk(isCut, 'the search was exhaustive')
-})
+t.test(
+  'exhaustive search: no ordering of events violates an invariant or leaves a client unserved',
+  async (t) => {
+    // The other state spaces are in state-spaces.test.ts.
+    const { settings, scope } = spaces[0]
+    const { isCut, faults } = explore(settings, scope, (states) => states > 2_000)
+    t.strictSame(faults, [])
+    t.notOk(isCut, 'the search was exhaustive')
+  },
+)
 
-t.test('nor do random orders in larger worlds', async (t) => {
+t.test('random walks: no invariant is violated in larger configurations', async (t) => {
   for (let seed = 1; seed <= 2 * runs; seed++) t.strictSame(walk(seed, 250), [], `seed ${seed}`)
 })
 
-t.test('whatever goes wrong, a simulated server keeps its promises', async (t) => {
+t.test('fault injection: a simulated server keeps its guarantees', async (t) => {
   let clients = 0
   for (let seed = 1; seed <= runs; seed++) {
     const plan = planOf(seed, 200)
@@ -33,7 +39,7 @@ t.test('whatever goes wrong, a simulated server keeps its promises', async (t) =
   t.ok(clients > 100 * runs, `${clients} clients came`)
 })
 
-t.test('the same seed gives the same story, because nothing in it guesses', async (t) => {
+t.test('simulation: the same seed gives the same trace', async (t) => {
   const traceOf = (seed: number) => play(planOf(seed, 200), { isTraced: true }).trace
   t.strictSame(traceOf(1), traceOf(1))
   t.notSame(traceOf(1), traceOf(2))

@@ -1,4 +1,4 @@
-/** What goes wrong in a simulated server, and what its operator asks for. Each kind happens now and then. */
+/** The faults and operator actions that are injected into a simulated server at random times. */
 
 import type { Kid as KidRecord } from '../../src/core/kids/kid-record.js'
 import { PARKED_SEQ } from '../../src/protocol/limits.js'
@@ -10,23 +10,25 @@ import { asleep, Process } from '../../src/tools/simulate/machine.js'
 import type { Server } from '../../src/tools/simulate/server.js'
 import type { Random } from './random.js'
 
-/** What faults change for a while. */
+/** The conditions that faults change temporarily. */
 export interface Conditions {
-  /** Why accepts fail, and how many in a hundred. */
+  /** The errno with which accept() fails, and in what percentage of calls. */
   acceptFails: { code: string; percent: number } | undefined
-  /** CPU time that kids need until they are up; undefined: they never are. */
+  /** The CPU time that kids need to start; undefined if they never come up. */
   load: number | undefined
-  /** Clients that go while they wait, in a hundred, and those that take their time to send a request. */
+  /**
+   * The percentages of clients that disconnect while waiting, and that send their request slowly.
+   */
   impatient: number
   slow: number
-  /** How many clients come at once. */
+  /** How many clients arrive at once. */
   burst: number
-  /** Until when nobody gets an answer of the database, and until when others do not take the cores again. */
+  /** Until when the database does not respond, and until when no new CPU starvation begins. */
   heldUntil: number
   starvedUntil: number
-  /** Kids whose every accept fails, and why. */
+  /** Kids whose accept() always fails, with the errno. */
   readonly failing: Map<Kid, string>
-  /** The numbers of kids that have done what they must not. */
+  /** The numbers of the kids that have violated the protocol on purpose. */
   readonly guilty: Set<number>
 }
 
@@ -42,7 +44,7 @@ export const fair: Omit<Conditions, 'failing' | 'guilty'> = {
   },
 }
 
-/** Another program that takes a core, perhaps as long as it likes. */
+/** Another program that occupies a CPU, possibly without being preempted. */
 class Hog extends Process {
   override isFirst = false
   left = 0
@@ -52,7 +54,7 @@ class Hog extends Process {
 }
 
 export interface Story {
-  /** Nothing goes wrong any more. */
+  /** No more faults are injected. */
   isOver: boolean
   readonly server: Server
   readonly now: Conditions
@@ -60,7 +62,7 @@ export interface Story {
 
 type Happening = (story: Story, random: Random, kid: Kid | undefined) => void
 
-/** Stops a process for so many milliseconds. */
+/** Stops a process for `milliseconds`. */
 function stop(
   { clock, machine }: Server,
   process: Process | undefined,
@@ -71,7 +73,7 @@ function stop(
   clock.after(milliseconds, () => machine.continue(process))
 }
 
-/** Changes a condition for so many milliseconds. */
+/** Changes conditions for `milliseconds`. */
 function change({ server, now }: Story, milliseconds: number, changes: Partial<Conditions>): void {
   Object.assign(now, changes)
   const names = Object.keys(changes) as (keyof typeof fair)[]
@@ -83,10 +85,12 @@ const hasKid = (happening: (story: Story, random: Random, kid: Kid) => void): Ha
   return (story, random, kid) => kid && happening(story, random, kid)
 }
 
-/** What a kid must never say: of orders that it never had, or a little too much of those that it has. */
+/**
+ * Invalid statuses: for orders that the kid never had, or with counts that exceed what it holds.
+ */
 export function nonsense(record: KidRecord | undefined): Status[] {
   const seqs = [1e9, record?.order?.seq ?? 1e9, record?.holds[0]?.seq ?? 1e9, PARKED_SEQ]
-  // It may have a few more by the time that its parent reads this.
+  // Add a margin, because the kid may have a few more by the time the parent reads this.
   const count = (record?.held ?? 0) + (record?.parked ?? 0) + (record?.detached ?? 0) + 300
   const changes = ['accepted', 'done', 'cut', 'skip', 'park', 'resume', 'detach'] as const
   return [
@@ -99,7 +103,7 @@ export function nonsense(record: KidRecord | undefined): Status[] {
   ]
 }
 
-/** How often each happens on average, in milliseconds, and what it does. */
+/** Each fault's mean interval in milliseconds, and its action. */
 export const faults = {
   'kids die': [400, hasKid((_story, _random, kid) => kid.die())],
   'kids talk nonsense': [
@@ -181,7 +185,7 @@ export const faults = {
   'kids have no core': [
     600,
     ({ server, now }, random) => {
-      // Between two such times, kids have as long to do their work.
+      // Leave kids equally long to work between two periods of starvation.
       if (server.now < now.starvedUntil) return
       const lasts = random.of([100, 1_000, 4_000])
       now.starvedUntil = server.now + 2 * lasts
@@ -196,10 +200,10 @@ export const faults = {
   'pipes are small': [
     100,
     hasKid(({ server }, random, kid) => {
-      // One line at least, so that an order fits if nothing else is under way.
+      // Room for at least one line, so that an order fits into an empty pipe.
       kid.world.orders.size = random.of([20, 30, 60, 4_000])
       kid.world.statuses.size = random.of([10, 100, 800])
-      // Now it may have room again.
+      // The pipe may have room again now.
       server.told(kid.number)
     }),
   ],
@@ -261,7 +265,7 @@ export const faults = {
 
 export type Fault = keyof typeof faults
 
-/** Lets faults of one kind happen until the story is over. */
+/** Injects one kind of fault repeatedly until the simulation is over. */
 export function begin(fault: Fault, story: Story, random: Random): void {
   const [every, happen]: readonly [number, Happening] = faults[fault]
   const { clock, kids, parent } = story.server

@@ -1,4 +1,6 @@
-/** Every order of events in all small worlds, as far as a minute takes; and that a wrong core is found out. */
+/**
+ * Searches all the small state spaces for about a minute, and tests that a broken core is detected.
+ */
 
 import t from 'tap'
 import { step } from '../../src/core/round.js'
@@ -9,28 +11,31 @@ import { shrink } from './shrink.js'
 import { spaces } from './spaces.js'
 import { play } from './story.js'
 
-/** The larger worlds are cut off there. */
+/** The search of larger spaces is cut off here. */
 const mostStates = 3_000
 
 for (const { name, settings, scope } of spaces) {
-  t.test(`${name}: no rule is broken, and everyone is served`, async (t) => {
-    const { states, steps, faults } = explore(settings, scope, (states) => states >= mostStates)
-    t.comment(`${states} states, ${steps} steps`)
-    t.strictSame(faults, [])
-    t.ok(states > 100, 'it went somewhere')
-  })
+  t.test(
+    `exhaustive search (${name}): no invariant is violated, and every client is served`,
+    async (t) => {
+      const { states, steps, faults } = explore(settings, scope, (states) => states >= mostStates)
+      t.comment(`${states} states, ${steps} steps`)
+      t.strictSame(faults, [])
+      t.ok(states > 100, 'the search reached more than 100 states')
+    },
+  )
 }
 
-/** Cores that do something wrong, and what is seen of it. */
+/** Deliberately broken cores, and the violation that each must cause. */
 const wrongs: Record<string, [Step, RegExp]> = {
-  'forgets one order in ten': [
+  'drops one order in ten': [
     (state, event, now) => {
       const effects = step(state, event, now)
       return effects.filter((effect) => effect.type !== 'order' || effect.seq % 10 > 0)
     },
     /an honest kid was killed: accept timeout/,
   ],
-  'loses count': [
+  'miscounts connections': [
     (state, event, now) => {
       if (event.type === 'turn') state.counters.done += Number(now > 100 && now < 101)
       return step(state, event, now)
@@ -40,12 +45,12 @@ const wrongs: Record<string, [Step, RegExp]> = {
 }
 
 for (const [what, [core, seen]] of Object.entries(wrongs)) {
-  t.test(`a core that ${what} is found out, and its story made small`, async (t) => {
+  t.test(`simulation: detects a core that ${what}, and shrinks the failing plan`, async (t) => {
     const isWrong = (plan: Plan) => play(plan, { core }).faults.length > 0
     const plan = [1, 2, 3, 4, 5].map((seed) => planOf(seed, 1_000)).find(isWrong) ?? planOf(1)
     const smallest = shrink(plan, isWrong)
     t.match(play(smallest, { core }).faults[0], seen)
-    t.strictSame(smallest.faults, [], 'nothing else has to go wrong for that')
+    t.strictSame(smallest.faults, [], 'no injected fault is needed')
     t.ok(smallest.clients < 100, `${smallest.clients} clients are enough`)
   })
 }

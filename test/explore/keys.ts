@@ -1,11 +1,17 @@
-/** What tells two worlds apart: all that decides what can happen next. Numbers that only grow count by their order, times by their distance. */
+/**
+ * Computes a world's key for deduplication, from everything that determines what can happen next.
+ * Ever-growing numbers are replaced by their rank, and times by their distance from now.
+ */
 
 import { Connection } from '../../src/kid/kernel/loop/connection.js'
 import { parseCommand } from '../../src/protocol/commands.js'
 import { parseStatus } from '../../src/protocol/statuses.js'
 import { starts, type World } from './world.js'
 
-/** What only adds up, or decides nothing as long as the pool is fixed and no kid is replaced. */
+/**
+ * Fields that only accumulate, or that decide nothing while the pool is fixed and no kid is
+ * replaced.
+ */
 const leftOut = new Set([
   ...[
     'settings',
@@ -24,14 +30,14 @@ const leftOut = new Set([
   ],
   ...['served', 'taken', 'accepted', 'acceptedThen'],
   ...['lastSpawn', 'total', 'oldAt', 'atFault', 'since'],
-  // Which one of them it is says the order in which they stand.
+  // A record's position already identifies it.
   'number',
 ])
 
-/** What only decides when a kid is pinged. */
+/** Fields that only determine when a kid is pinged. */
 const ofPings = new Set(['heardAt', 'nextLook', 'answeredPing'])
 
-/** A time that lies further back makes no difference, except to pings. */
+/** Times that are further in the past are equivalent. Pings need a longer horizon. */
 const longAgo = { usually: -150, ifPinged: -2_500 }
 
 export function keyOf(world: World): string {
@@ -89,7 +95,7 @@ export function keyOf(world: World): string {
   return parts.join(' ')
 }
 
-/** What the book knows of a connection. */
+/** The part of a connection that the slot scheduler knows. */
 function bookedOf({ seq, works, waits, told, ...flags }: Connection): object {
   const { isLabelled, isRenewed, isChanged } = flags
   return { seq, works, waits: waits.length, told, isLabelled, isRenewed, isChanged }

@@ -1,13 +1,15 @@
 /**
- * `npm run explore -- [orders|walks|stories] [--minutes N] [--seed N] [--only TEXT]`: looks for a way in which the parent and its kids
- * break a rule. Without a word it tries all three, each for N minutes (1). Ends with 1 if one is found.
+ * `npm run explore -- [orders|walks|stories] [--minutes N] [--seed N] [--only TEXT]` searches for
+ * invariant violations in the parent and its kids. Without a mode it runs all three, each for N
+ * minutes (default 1). Exits with 1 if it finds a violation.
  *
- *   orders   every order of events, in small worlds
- *   walks    random orders, in large ones
- *   stories  a whole machine with its cores, clients and troubles, in simulated time
+ *   orders   every ordering of events, in small state spaces
+ *   walks    random orderings, in large ones
+ *   stories  a whole machine with CPUs, clients and injected faults, in simulated time
  *
- * `--seed` repeats one walk or story, `--only` searches the worlds whose names have this text. `npm run explore -- real` is another
- * program: it compares simulated servers with real ones. See test/tools/simulate/real.ts.
+ * `--seed` repeats one walk or simulation. `--only` selects the state spaces whose names contain
+ * TEXT. `npm run explore -- real` is a separate program that compares simulated servers with real
+ * ones: see test/tools/simulate/real.ts.
  */
 
 import { parseArgs } from 'node:util'
@@ -19,10 +21,10 @@ import { spaces } from './spaces.js'
 import { play } from './story.js'
 import { walk } from './walk.js'
 
-/** How many lines of a trace are shown, and how many walks or stories that went wrong. */
+/** How many lines of a trace are shown, and after how many failing seeds the search stops. */
 const shown = 40
 const enough = 5
-/** More does not fit into the memory of a usual machine. */
+/** More states do not fit into the memory of a typical machine. */
 const mostStates = 3_000_000
 
 if (process.argv[2] === 'real') {
@@ -44,7 +46,7 @@ const seed = values.seed === undefined ? undefined : Number(values.seed)
 if (seed !== undefined && !Number.isSafeInteger(seed))
   throw new Error('--seed must be a whole number')
 
-/** Each world gets its part of the time. */
+/** Runs the exhaustive search, with an equal share of the time for each state space. */
 function tryOrders(): number {
   const chosen = spaces.filter(({ name }) => name.includes(values.only))
   const total = { states: 0, steps: 0, exhausted: 0, most: 0, wrong: 0 }
@@ -76,14 +78,14 @@ function tryOrders(): number {
   return total.wrong
 }
 
-/** Tries one seed after another, or the one that was asked for. Returns how many went wrong. */
+/** Tries consecutive seeds, or only the requested one. Returns the number of failures. */
 async function trySeeds(what: string, tryOne: (seed: number) => string[]): Promise<number> {
   const first = seed ?? Date.now() % 2 ** 31
   const end = performance.now() + minutes * 60_000
   let [next, wrong] = [first, 0]
   do {
     const lines = tryOne(next)
-    // The promises of dead kids end only in another turn of the event loop.
+    // The promises of dead kids settle only in a later event loop turn.
     await new Promise((resolve) => setImmediate(resolve))
     if (lines.length > 0) {
       wrong++
@@ -97,7 +99,7 @@ async function trySeeds(what: string, tryOne: (seed: number) => string[]): Promi
 
 function tellStory(seed: number): string[] {
   const plan = planOf(seed)
-  // Every tenth story is looked at after each step. That takes five times as long.
+  // Check every tenth simulation after each step, which takes five times as long.
   const how = { isThorough: values.seed !== undefined || seed % 10 === 0 }
   if (play(plan, how).faults.length === 0) return []
   const smallest = shrink(plan, (smaller) => play(smaller, how).faults.length > 0)

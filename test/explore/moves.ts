@@ -1,4 +1,6 @@
-/** All that can happen next in a world without a clock: what an honest system does by itself, what comes from outside, and what goes wrong. */
+/**
+ * The possible next moves in a world without a clock: normal progress, external input and faults.
+ */
 
 import type { Connection } from '../../src/kid/kernel/loop/connection.js'
 import { formatStatus } from '../../src/protocol/statuses.js'
@@ -8,8 +10,8 @@ import { nonsense } from './faults.js'
 import type { Guest, Manner, World } from './world.js'
 
 /**
- * What may still come from outside: so many clients, requests on kept connections, things that go wrong, times that the parent
- * looks around, which is when it pings, and reloads.
+ * The remaining budget of external moves: clients, requests on keep-alive connections, faults,
+ * ticks of the parent (on which it pings), and reloads.
  */
 export interface Left {
   readonly connections: number
@@ -21,9 +23,9 @@ export interface Left {
 
 export interface Move {
   readonly name: string
-  /** Of what comes from outside. A system that is left alone does only what costs nothing. */
+  /** The budget that the move uses up. A system without external input makes only free moves. */
   readonly costs?: keyof Left
-  /** Returns false if it is impossible just now. Then nothing has changed. */
+  /** Applies the move. Returns false, and changes nothing, if it is not possible now. */
   make(world: World): boolean
 }
 
@@ -33,7 +35,7 @@ const isWorking = ({ works }: Connection): boolean => works > 0
 const isWaiting = ({ works, waits }: Connection): boolean => works === 0 && waits.length > 0
 const isIdle = ({ works, waits }: Connection): boolean => works === 0 && waits.length === 0
 
-/** Does something with the first connection for which this is true. */
+/** An action on the first open connection that matches. */
 function withOne(which: (connection: Connection) => boolean, act: (guest: Guest) => void): OfKid {
   return ({ connections }) => {
     const guest = [...connections].find((each) => each.isOpen && which(each))?.held as Guest
@@ -42,7 +44,7 @@ function withOne(which: (connection: Connection) => boolean, act: (guest: Guest)
   }
 }
 
-/** What a kid does by itself. */
+/** The moves that a kid makes on its own. */
 const ofKids: Readonly<Record<string, OfKid>> = {
   'comes up': (kid) => {
     if (kid.isUp || kid.isLeaving) return false
@@ -86,7 +88,7 @@ const requests: Readonly<Record<string, OfKid>> = {
   'detaches a connection': withOne(isWorking, (guest) => guest.detach()),
 }
 
-/** What a kid must not do. */
+/** Wraps an action that violates the protocol, and marks the kid as misbehaving. */
 function wrongly(act: OfKid): OfKid {
   return (kid, world) => {
     if (!kid.isUp || !act(kid, world)) return false
@@ -95,7 +97,7 @@ function wrongly(act: OfKid): OfKid {
   }
 }
 
-/** The next accept of a kid fails. */
+/** Makes the kid's next accept() fail with `code`. */
 function failing(code: string): OfKid {
   return ({ number, isUp, world: { orders } }, { failing }) => {
     if (!isUp || orders.text === '' || failing.has(number)) return false
@@ -105,7 +107,7 @@ function failing(code: string): OfKid {
 }
 
 const faults: Readonly<Record<string, OfKid>> = {
-  // A server whose first kids never come up ends itself, so they do.
+  // Only after a kid has been up, because a server whose initial kids all die stops itself.
   dies: (kid, { parent }) => {
     if (kid.isUp || parent.state.pool.everUp) kid.die()
     return !kid.isAlive
@@ -130,7 +132,7 @@ const faults: Readonly<Record<string, OfKid>> = {
   'finds a client that has gone': failing('ECONNABORTED'),
 }
 
-/** All moves. Most are impossible at any time. */
+/** All moves within the budget. Most are not possible in any given state. */
 export function movesOf(world: World, left: Left): Move[] {
   const moves: Move[] = [
     { name: 'the parent takes a turn', make: (world) => world.turn() },
@@ -178,7 +180,7 @@ export function movesOf(world: World, left: Left): Move[] {
   return moves
 }
 
-/** What a kid says wrongly in its place: one of many such lines. */
+/** Writes one of many invalid statuses on behalf of a kid. */
 export function talkNonsense(world: World, kid: Kid, which: number): boolean {
   if (!kid.isUp || !kid.isAlive || kid.world.statuses.isEnded) return false
   world.guilty.add(kid.number)
@@ -193,7 +195,7 @@ function end(kid: Kid | undefined, stopped: ReadonlySet<number>): boolean {
   return true
 }
 
-/** The parent reads what a kid has said, or that it will say nothing more. */
+/** The parent reads a kid's next status, or its EOF. */
 function hear(world: World, kid: Kid | undefined): boolean {
   if (kid === undefined) return false
   const { parent } = world
@@ -210,7 +212,7 @@ function reap({ parent }: World, kid: Kid | undefined): boolean {
   return true
 }
 
-/** Whether there is something under way to a kid or from it, or something to do in this turn of its event loop. */
+/** Whether a kid has data in either pipe, or work left in this event loop turn. */
 function hasToDo(kid: Kid, { stopped }: World): boolean {
   const { isUp, isAlive, isDone, isLeaving, world } = kid
   if (world.statuses.text !== '' || !isAlive) return true
@@ -218,14 +220,14 @@ function hasToDo(kid: Kid, { stopped }: World): boolean {
   return (!isUp && !isLeaving) || isDone || world.hasToHear || world.immediates.length > 0
 }
 
-/** Whether nothing is left to do that takes no time. */
+/** Whether nothing can happen without time passing. */
 export function isQuiet(world: World): boolean {
   if (world.parent.around.immediates.length > 0) return false
   for (const kid of world.kids.values()) if (hasToDo(kid, world)) return false
   return true
 }
 
-/** The next time comes for which something waits. */
+/** Advances time to the next timer. */
 function passTime(world: World): boolean {
   if (!isQuiet(world)) return false
   const all = [...world.kids.keys()].filter((kid) => !world.stopped.has(kid))
@@ -236,7 +238,10 @@ function passTime(world: World): boolean {
   return true
 }
 
-/** The parent looks around. Kids may have done nothing in that second, but owe no answer to an order. */
+/**
+ * Advances a second and runs the parent's tick. Kids may have been silent, but must have no open
+ * order.
+ */
 function look(world: World): boolean {
   const { parent } = world
   if ([...parent.state.kids.values()].some(({ order }) => order !== undefined)) return false
@@ -245,7 +250,7 @@ function look(world: World): boolean {
   return true
 }
 
-/** Kids take their time over their orders. */
+/** Advances time by `lateAfter` while an order is unread. */
 function makeLate(world: World): boolean {
   const { lateAfter } = world.settings
   const isOrdered = [...world.kids.values()].some(({ world }) => world.orders.text !== '')
@@ -254,7 +259,7 @@ function makeLate(world: World): boolean {
   return true
 }
 
-/** Whether every client was served and nothing is under way, so far as kids are not stopped. */
+/** Whether every client was served and nothing is in progress, ignoring stopped kids. */
 export function isSettled(world: World): boolean {
   const { kids, stopped, parent } = world
   if (parent.state.phase === 'stopped') return true

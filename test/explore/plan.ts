@@ -1,4 +1,4 @@
-/** What a simulated story is made of: everything follows from its plan, so a plan can be made smaller. */
+/** The plan of a simulation. It determines the whole run, so a failing plan can be shrunk. */
 
 import type { CoreSettings } from '../../src/core/settings.js'
 import { classic, settingsWith } from '../core/scene.js'
@@ -9,13 +9,13 @@ const never = Number.POSITIVE_INFINITY
 
 export interface Plan {
   readonly seed: number
-  /** How many clients come, and for how many milliseconds things go wrong. */
+  /** The number of clients, and for how long faults are injected. */
   readonly clients: number
   readonly lasts: number
   readonly faults: readonly Fault[]
 }
 
-/** A story with up to five kinds of faults; one in five has none. */
+/** A plan with up to five kinds of faults. One plan in five has none. */
 export function planOf(seed: number, clients = 1_000): Plan {
   const random = new Random(seed, 'plan')
   const kinds = Object.keys(faults) as Fault[]
@@ -24,13 +24,13 @@ export function planOf(seed: number, clients = 1_000): Plan {
   return { seed, clients, lasts: 60_000, faults: [...chosen] }
 }
 
-/** What kids are told beyond that. */
+/** Random kid settings that the core does not know about. */
 export function ownOf(seed: number): { maxParked?: number } {
   const random = new Random(seed, 'kids')
   return random.chance(30) ? { maxParked: random.of([1, 3, 10]) } : {}
 }
 
-/** All kinds of servers. */
+/** Random core settings, covering all kinds of servers. */
 export function settingsOf(seed: number): CoreSettings {
   const random = new Random(seed, 'settings')
   const kids = random.between(1, 8)

@@ -1,11 +1,11 @@
-/** Random numbers for a simulated story: whole ones, and the same for the same seed on every machine. */
+/** Seeded random integers for simulations, identical on every machine. */
 
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
 
 export class Random {
   readonly #next: () => number
 
-  /** Each subject has numbers of its own, so leaving one out changes nothing about the others. */
+  /** Each subject has its own stream, so that leaving one out does not affect the others. */
   constructor(seed: number, subject: string) {
     let mixed = seed
     for (let at = 0; at < subject.length; at++) {
@@ -14,7 +14,7 @@ export class Random {
     this.#next = randomFrom(mixed)
   }
 
-  /** From 0 to `most`. */
+  /** An integer from 0 to `max`, inclusive. */
   upTo(most: number): number {
     return Math.floor(this.#next() * (most + 1))
   }
@@ -27,7 +27,7 @@ export class Random {
     return values[this.upTo(values.length - 1)] as T
   }
 
-  /** True `percent` times in a hundred. */
+  /** True with a probability of `percent` percent. */
   chance(percent: number): boolean {
     return this.upTo(99) < percent
   }

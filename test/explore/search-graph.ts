@@ -1,8 +1,11 @@
-/** The states that an exploration has seen, as numbers, and who leads to whom; kept small, because there are millions. */
+/**
+ * The graph of explored states and their transitions. It is compact, because there are millions of
+ * states.
+ */
 
 import { createHash } from 'node:crypto'
 
-/** Integers in a list that grows; a tenth of what an array of pairs would take. */
+/** A growable Int32Array, which takes a tenth of the memory of an array of pairs. */
 class Integers {
   #values = new Int32Array(1_024)
   length = 0
@@ -21,25 +24,25 @@ class Integers {
   }
 }
 
-/** States by number, from 0. */
+/** The explored states, numbered from 0. */
 export class SearchGraph {
-  // A Map holds 2^24 entries at most.
+  // Sharded, because a Map holds at most 2^24 entries.
   readonly #ids: Map<string, number>[] = Array.from({ length: 16 }, () => new Map())
   readonly #moves = new Map<string, number>()
   readonly #moveNames: string[] = []
-  /** For each state: the one it was first reached from, and by which move. */
+  /** For each state: the state from which it was first reached, and by which move. */
   readonly #parents = new Integers()
   readonly #by = new Integers()
-  /** Honest moves, as pairs of states. */
+  /** The free (non-external) transitions, as pairs of states. */
   readonly #honest = new Integers()
 
   get size(): number {
     return this.#parents.length
   }
 
-  /** Enters a state that is reached from `parent`; gives its number, and whether it is new. */
+  /** Adds a state that is reached from `parent`. Returns its number, and whether it is new. */
   enter(key: string, parent: number, move: string): { id: number; isNew: boolean } {
-    // 96 bits: among ten million states two alike are not to be expected in the life of the universe.
+    // With 96 bits, a collision among ten million states is practically impossible.
     const digest = createHash('md5').update(key).digest('base64').slice(0, 16)
     const ids = this.#ids[digest.charCodeAt(0) & 15] as Map<string, number>
     const known = ids.get(digest)
@@ -51,7 +54,7 @@ export class SearchGraph {
     return { id, isNew: true }
   }
 
-  /** Notes that an honest system gets from one state to the other by itself. */
+  /** Records a transition that the system makes without external input. */
   link(from: number, to: number): void {
     this.#honest.push(from)
     this.#honest.push(to)
@@ -66,7 +69,7 @@ export class SearchGraph {
     return path.join(', ')
   }
 
-  /** The states from which no chain of honest moves leads to a settled one. */
+  /** Up to five states from which no chain of free moves leads to a settled state. */
   unreached(settled: readonly number[]): number[] {
     const { starts, sources } = this.#backwards()
     const good = new Uint8Array(this.size)
@@ -85,7 +88,9 @@ export class SearchGraph {
     return bad
   }
 
-  /** The honest moves by where they lead: those to state n stand from starts[n] to starts[n + 1]. */
+  /**
+   * The free transitions by target: the sources of state n are at starts[n] up to starts[n + 1].
+   */
   #backwards(): { starts: Int32Array; sources: Int32Array } {
     const starts = new Int32Array(this.size + 2)
     for (let i = 1; i < this.#honest.length; i += 2) {
@@ -93,7 +98,7 @@ export class SearchGraph {
       starts[to] = (starts[to] ?? 0) + 1
     }
     for (let i = 1; i < starts.length; i++) starts[i] = (starts[i] ?? 0) + (starts[i - 1] ?? 0)
-    // starts[n + 1] is where the next move to n goes; once all are in, it is where those to n end.
+    // starts[n + 1] is the next write position for state n, and ends up as the end of its range.
     const sources = new Int32Array(this.#honest.length / 2)
     for (let i = 0; i < this.#honest.length; i += 2) {
       const to = this.#honest.at(i + 1) + 1

@@ -1,4 +1,7 @@
-/** Breadth-first search over the parent and its kids together: every order of events, with lines under way in the pipes. */
+/**
+ * A breadth-first search over all orderings of events in a parent and its kids, including lines in
+ * transit.
+ */
 
 import type { CoreSettings } from '../../src/core/settings.js'
 import { faultsBetween } from './beliefs.js'
@@ -11,22 +14,25 @@ export interface Found {
   states: number
   steps: number
   isCut: boolean
-  /** What was wrong, with the moves that lead there; at most a few. */
+  /** The first few violations, each with the moves that lead to it. */
   faults: string[]
 }
 
 interface Node {
   readonly id: number
   readonly left: Left
-  /** The moves that lead there. The shells cannot be copied, so a world is made anew by them. */
+  /**
+   * The path to this node. The loops cannot be cloned, so a world is rebuilt by replaying the
+   * moves.
+   */
   readonly before: Node | undefined
   readonly move: Move | undefined
 }
 
-/** How many faults are enough. */
+/** The search stops after this many violations. */
 const enoughFaults = 3
 
-/** Searches all that this can lead to. `isEnough` ends the search early. */
+/** Explores all states that are reachable within `scope`. `isEnough` ends the search early. */
 export function explore(
   settings: CoreSettings,
   scope: Left,

@@ -1,4 +1,7 @@
-/** Makes the plan of a story that went wrong smaller, as long as it still goes wrong: fewer kinds of faults, fewer clients, less time. */
+/**
+ * Shrinks a failing plan for as long as it still fails: fewer kinds of faults, fewer clients, less
+ * time.
+ */
 
 import type { Plan } from './plan.js'
 

@@ -1,4 +1,7 @@
-/** Worlds that are small enough to try every order of what can happen in them. Each has another part of what a server does. */
+/**
+ * State spaces that are small enough to search exhaustively. Each covers a different part of the
+ * server.
+ */
 
 import type { CoreSettings } from '../../src/core/settings.js'
 import { classic, settingsWith } from '../core/scene.js'

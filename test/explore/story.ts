@@ -1,4 +1,4 @@
-/** Plays a plan: clients come, things go wrong, then all calms down, and at last the server stops. */
+/** Runs a plan: clients arrive, faults are injected, the server settles, and finally it stops. */
 
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { Client, Part, Request } from '../../src/tools/simulate/client.js'
@@ -12,8 +12,8 @@ import { Random } from './random.js'
 import { Unkindness } from './unkindness.js'
 
 /**
- * For how long, in milliseconds, nobody may be served although clients wait and nothing goes wrong any more. A kid that was
- * stopped, or a pause between failed starts, may take half of it; and a dozen kids that start slowly on one core, more.
+ * How long clients may wait without any being served, after the faults have ended. A stopped kid or
+ * a restart backoff may take half of this, and a dozen slow starts on one CPU take longer.
  */
 const longestLull = { usually: 80_000, ifStartsAreSlow: 300_000 }
 
@@ -27,7 +27,7 @@ export interface Outcome {
 
 const never = Number.POSITIVE_INFINITY
 
-/** Its kids have clocks of their own, and read what there is just then. */
+/** A server whose kids have skewed clocks and get partial reads. */
 class UnkindServer extends Server {
   unkindness: Unkindness | undefined
 
@@ -91,12 +91,12 @@ export function play(plan: Plan, how: How = {}): Outcome {
   }
   const isOver = () => server.parent.state.phase === 'stopped'
   const ending = new Random(plan.seed, 'end')
-  // Some stories end while clients still come, and all that goes wrong goes on.
+  // Some simulations stop while clients are still arriving and faults are still active.
   const isSudden = ending.chance(30)
   const coming = isSudden ? ending.upTo(plan.lasts / 20) : plan.lasts
   passes(() => isOver() || load.isOver, coming)
   story.isOver = true
-  // Where all kids answer that there is nothing to accept, the parent cannot know that they are wrong.
+  // If all kids wrongly report an empty backlog, the parent cannot detect it, so end that fault.
   now.failing.clear()
   server.machine.continue(server.process)
   for (let before = -1; !isSudden && before < server.service.answered && !checks.isCalm(); ) {
@@ -125,7 +125,7 @@ function end(parent: Parent, how: 'stop' | 'quit' | 'hand over'): void {
   else parent.stop(how === 'stop')
 }
 
-/** The clients of a story. */
+/** Generates the clients of a simulation. */
 class Load {
   isOver = false
   readonly #random: Random
@@ -142,7 +142,7 @@ class Load {
     this.#left = plan.clients
     this.#isBusy = this.#random.chance(30)
     const places = Math.max(1, settings.leastKids || settings.maxKids) * settings.slots
-    // In a thousandth of what a slot takes for a request: 2 ms on average.
+    // In microseconds. A request occupies a slot for 2 ms on average.
     this.#gap = Math.ceil(((this.#isBusy ? 1_700 : 4_000) * 1.3) / places)
   }
 
@@ -152,7 +152,7 @@ class Load {
       this.isOver = true
       return
     }
-    // Now and then nobody comes for a while, so that there is time for more to go wrong.
+    // Occasionally pause the arrivals, so that there is time for more faults.
     const lull = this.#random.chance(5) ? this.#random.upTo(2_000) : 0
     server.clock.after(lull + this.#random.upTo(2 * this.#gap) * tick, () => {
       for (let i = 0; i < now.burst && this.#left > 0; i++) {
@@ -175,12 +175,12 @@ class Load {
   #parts(isLong: boolean): Part[] {
     const computes: Part = { does: 'compute', lasts: this.#random.upTo(200) * tick }
     if (this.#random.chance(this.settings.inTurn ? 50 : 5)) return []
-    // Longer than connectionTimeout, if there is one.
+    // A long wait exceeds connectionTimeout, if there is one.
     const wait = isLong ? 5_000 : this.#random.of([0, 0, 1, 1, 2, 10])
     return wait === 0 ? [computes] : [computes, { does: 'wait', lasts: wait }]
   }
 
-  /** Who goes soon might have waited long. */
+  /** Impatient clients get long requests far more often. */
   #requests(isImpatient: boolean): Request[] {
     const random = this.#random
     const count = this.settings.pressure ? random.of([1, 1, 2, 5]) : 1

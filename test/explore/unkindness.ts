@@ -1,8 +1,11 @@
-/** How the world is less kind to processes than they may hope: clocks that run apart, reads that give half of a line or several. */
+/**
+ * Simulates imperfect I/O: skewed clocks, imprecise timers, and reads that return a partial line or
+ * several.
+ */
 
 import type { Random } from './random.js'
 
-/** How far a clock may be ahead, in milliseconds. */
+/** How far a kid's clock may be ahead. */
 const most = 2
 
 export class Unkindness {
@@ -13,7 +16,7 @@ export class Unkindness {
     this.#random = random
   }
 
-  /** What the clock of a kid shows at that time: now and then it jumps a little, but it never goes back. */
+  /** A kid's clock reading at `time`. It occasionally jumps ahead, but never goes back. */
   clockOf(kid: number, time: number): number {
     const shown = this.#clocks.get(kid) ?? 0
     const next = this.#random.chance(10) ? time + this.#random.upTo(10 * most) / 10 : time
@@ -22,13 +25,13 @@ export class Unkindness {
     return next
   }
 
-  /** How many bytes of this a read gives. */
+  /** How many bytes of `text` a read returns. */
   read(text: string): number {
     const line = text.indexOf('\n') + 1
     return this.#random.of([line, text.length, text.length, 1 + this.#random.upTo(text.length)])
   }
 
-  /** How many milliseconds a timer of Node.js comes late, or early if that is negative. */
+  /** How many milliseconds late a Node.js timer fires; negative if it is early. */
   slip(): number {
     return this.#random.between(-2, 2)
   }

@@ -1,4 +1,7 @@
-/** Random walks through the same moves as the search, in larger worlds: a server of any kind, and clocks and reads that are unkind. */
+/**
+ * Random walks with the same moves as the exhaustive search, but with larger servers, skewed clocks
+ * and partial reads.
+ */
 
 import { stays } from '../../src/core/kids/indexes.js'
 import { isIdle } from '../../src/core/kids/kid-states.js'
@@ -13,14 +16,14 @@ import { Unkindness } from './unkindness.js'
 import { starts, World } from './world.js'
 
 const never = Number.POSITIVE_INFINITY
-/** Any number of each may come. */
+/** A walk never uses up this budget, so every external move stays available. */
 const all: Left = { connections: 1, requests: 1, faults: 1, looks: 1, reloads: 1 }
 const none: Left = { connections: 0, requests: 0, faults: 0, looks: 0, reloads: 0 }
 
-/** Clients stay for a while, so that many are there at once. */
+/** The moves that end a connection. They are taken less often, so that connections pile up. */
 const ends = /completes|loses|ends a detached/
 
-/** How many moves an honest system may need until all is served. */
+/** How many moves the system may need to serve all clients. */
 const patience = 20_000
 
 class UnkindWorld extends World {
@@ -32,7 +35,7 @@ class UnkindWorld extends World {
     this.isChecked = true
   }
 
-  /** Each process counts from its own start. */
+  /** Each process has its own clock origin. */
   override clockOf(kid: number): number {
     return this.#unkindness.clockOf(kid, this.now - starts.time + kid * 1_000)
   }
@@ -46,7 +49,7 @@ class UnkindWorld extends World {
   }
 }
 
-/** What else may happen to a server, at any time. */
+/** Other events that can happen to a server at any time. */
 const others: Readonly<Record<string, (world: World, random: Random) => boolean>> = {
   'time passes for all': (world, random) => {
     world.isLate = true
@@ -73,11 +76,11 @@ const others: Readonly<Record<string, (world: World, random: Random) => boolean>
   },
 }
 
-/** Takes so many steps. Returns what was wrong, after the moves that led there. */
+/** Takes `steps` random steps. Returns the violations, followed by the moves that led to them. */
 export function walk(seed: number, steps: number): string[] {
   const random = new Random(seed, 'walk')
   const settings = settingsOf(seed)
-  // Where slots are few, requests wait for each other.
+  // With few slots, requests have to wait for each other.
   const few = { startKids: Math.min(1, settings.startKids), slots: random.of([1, 2]) }
   const pool = settings.leastKids > 0 ? { ...few, leastKids: 1, maxKids: 1 } : few
   const world = new UnkindWorld(
@@ -85,7 +88,7 @@ export function walk(seed: number, steps: number): string[] {
     new Random(seed, 'unkindness'),
   )
   const path: string[] = []
-  // In a hundred moves: what goes wrong, and what kids say that they must not.
+  // The percentages of steps with a fault, and with an invalid status.
   const faulty = random.of([0, 0, 2, 5])
   const lying = random.of([0, 0, 10])
   const take = (moves: readonly Move[]): boolean => {
@@ -123,8 +126,8 @@ export function walk(seed: number, steps: number): string[] {
 }
 
 /**
- * From here on all goes well. So everyone is served, the pool comes to the size that it should have, and a stop serves those who
- * have come before it. Returns what of this is not true.
+ * Runs without further faults, and checks that all clients are served, the pool reaches its proper
+ * size, and a stop serves the backlog. Returns the first check that fails.
  */
 function settle(
   world: World,
@@ -147,7 +150,7 @@ function settle(
   failing.clear()
   if (parent.state.phase === 'parked') parent.tell({ type: 'reload', settings })
   if (!until(() => isSettled(world))) return 'not everyone is served'
-  // None of its first kids has come up.
+  // None of the initial kids came up.
   if (parent.state.ending.gaveUp) return undefined
   if (!until(() => isSettled(world) && hasRightSize(parent.state)))
     return 'the pool has a wrong size'
@@ -157,16 +160,17 @@ function settle(
   const isHonest = numbers.length > 0 && numbers.every((kid) => !world.guilty.has(kid))
   parent.stop(true)
   if (!until(() => parent.state.phase === 'stopped')) return 'a stop does not end'
-  // In a stop, kids that are killed or have served as many as they may have no successors. And clients may take longer.
+  // During a stop, kids that are killed or reach maxConnections are not replaced, and clients may
+  // exceed the timeout.
   const { maxConnections, startKids } = settings
   if (!isHonest || maxConnections < never || startKids === 0 || world.now >= end) return undefined
   return parent.state.counters.abandoned > 0 ? 'a stop has left somebody' : undefined
 }
 
-/** Whether the pool has as many kids as it should have while nobody comes. */
+/** Whether an idle pool has the expected number of kids. */
 function hasRightSize(state: State): boolean {
   const { leastKids, minSpare, maxSpare, maxKids, maxAge } = state.settings
-  // Kids that grow old are replaced again and again.
+  // With maxAge, kids are replaced constantly.
   if (maxAge < never) return true
   const kids = permanentKids(state)
   const first = [...state.kids.values()].filter((kid) => stays(kid) && kid.index === 0)

@@ -1,4 +1,6 @@
-/** A parent and its kids without a clock: each does its next thing when it is told to, so every order can be tried. */
+/**
+ * A parent and its kids without a clock. Each acts only on command, so every ordering can be tried.
+ */
 
 import type { Socket } from 'node:net'
 import type { Effect, Event, KillReason } from '../../src/core/events.js'
@@ -21,35 +23,40 @@ import type { Kernel as ParentKernel } from '../../src/tools/simulate/parent-wor
 import { cloneState } from '../core/clone.js'
 import { stateFaults, stepFaults } from '../core/invariants.js'
 
-/** All numbers that only grow begin where they cannot be taken for others: see keys.ts. */
+/** Each ever-growing number starts in its own range, so that state-key.ts can tell them apart. */
 export const starts = { seq: 1_000, time: 1_000_000, fresh: 1e9, step: 2e9 }
 
-/** Reasons to kill that a kid must never hear if it has done nothing wrong, however slow it is. */
+/** Kill reasons that must never hit a well-behaved kid, however slow it is. */
 const blames: ReadonlySet<KillReason> = new Set<KillReason>([
   ...(['protocol', 'accepts nothing', 'bad listener', 'closed its pipe'] as const),
 ])
 
-/** Reasons that lie with an operator, or with clients that take their time. */
+/** Kill reasons that are caused by an operator or by slow clients. */
 const asked: ReadonlySet<KillReason> = new Set<KillReason>([
   ...(['asked', 'failed reload', 'quick stop', 'stop timeout', 'connection timeout'] as const),
 ])
 
-/** What a client does: its connection stays, is over in the call in which a kid begins with it, or was ended while it waited. */
+/**
+ * A client's behavior: its connection stays open, ends as soon as a kid starts it, or was closed
+ * while waiting.
+ */
 export type Manner = 'stays' | 'is served at once' | 'has gone'
 
-/** A connection that does what it is told. It begins with work in a slot. */
+/** A fake connection that the search controls. It starts out working in a slot. */
 export class Guest implements Held {
   readonly client = ''
   readonly writableLength = 0
   destroyed = false
-  /** How many requests have had a slot. */
+  /** How many requests have been given a slot. */
   begun = 0
   readonly #handle: Handle
   readonly #kid: Kid
   readonly #slot: Slot
   readonly #isBrief: boolean
   #events: HeldEvents | undefined
-  /** The oldest first. Every connection begins with one that is not a request. */
+  /**
+   * The pending work, oldest first. Every connection starts with an entry that is not a request.
+   */
   readonly #works: (Work | undefined)[] = [undefined]
 
   constructor(kid: Kid, handle: Handle, isBrief: boolean) {
@@ -59,7 +66,7 @@ export class Guest implements Held {
     this.#slot = slotOf(handle) as Slot
   }
 
-  /** The shell looks at a few members of it, which are here. */
+  /** The kid's loop reads only a few members of the socket, which this class provides. */
   get socket(): Socket {
     return this as unknown as Socket
   }
@@ -70,17 +77,17 @@ export class Guest implements Held {
     if (this.#isBrief) this.destroy()
   }
 
-  /** The handler says what it is doing. */
+  /** Sets the handler's label. */
   label(text: string): void {
     this.#handle.label(text)
   }
 
-  /** Its oldest work is done, or waits no longer. */
+  /** Ends the oldest work item, whether it is running or waiting. */
   park(): void {
     if (this.#works.length > 0) this.#slot.end(this.#works.shift())
   }
 
-  /** Needs a slot again. `isBrief`: only for the call in which it gets it. */
+  /** Requests a slot again. `isBrief`: release it as soon as it is granted. */
   ask(isBrief: boolean): void {
     const work = new Work(
       () => {
@@ -93,7 +100,7 @@ export class Guest implements Held {
     this.#slot.ask(work)
   }
 
-  /** Lives on without a slot. */
+  /** Keeps the connection open without a slot. */
   detach(): void {
     this.#kid.detached.add(this)
     this.#handle.detach(this.socket, { status: () => '', terminate: () => this.destroy() })
@@ -112,17 +119,17 @@ export class World implements KidKernel, ParentKernel, Protocol {
   readonly backlogs: Client[][]
   readonly kids = new Map<number, Kid>()
   readonly parent: Parent
-  /** What is set and was not cleared. */
+  /** The timers that are set and not cleared. */
   timers: { readonly kid: number; readonly timer: Timer; readonly at: number }[] = []
-  /** What must never happen and has. */
+  /** The violations so far. */
   readonly faults: string[] = []
-  /** Kids that do nothing until they are continued; that have done what they must not; and whose next accept fails. */
+  /** Kids that are stopped until continued, that have misbehaved, and whose next accept() fails. */
   readonly stopped = new Set<number>()
   readonly guilty = new Set<number>()
   readonly failing = new Map<number, string>()
-  /** Somebody may rightly be too late: a kid was stopped, or time has passed while there was something to do. */
+  /** Timeouts are legitimate, because a kid was stopped or time passed while work was pending. */
   isLate = false
-  /** Whether each step of the core is looked at. */
+  /** Whether the invariants are checked at each step of the core. */
   isChecked = false
 
   constructor(
@@ -158,12 +165,12 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return !blames.has(reason) && (this.isLate || asked.has(reason))
   }
 
-  /** How many clients wait in all. */
+  /** The total number of waiting clients. */
   get waiting(): number {
     return this.backlogs.reduce((sum, { length }) => sum + length, 0)
   }
 
-  /** A client comes. It is refused if the listener is closed. */
+  /** Connects a client. Returns false if the listener is closed. */
   connect(listener: number, manner: Manner = 'stays'): boolean {
     if (this.parent.state.listeners[listener]?.open !== true) return false
     const isGone = manner === 'has gone'
@@ -179,7 +186,10 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return this.parent.check()
   }
 
-  /** Timers that nothing waits for decide nothing here: the title of a kid, and its look for clients that have gone. */
+  /**
+   * A kid's timers, without the unref'd ones (process title, check for gone clients), which decide
+   * nothing here.
+   */
   timersOf(kid: number): { readonly timer: Timer; readonly at: number }[] {
     this.timers = this.timers.filter(({ timer }) => timer.act !== undefined && !timer.isUnref)
     return this.timers.filter((each) => each.kid === kid)
@@ -189,7 +199,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
     this.timers.push({ kid, timer, at: this.now + Math.max(0, milliseconds + this.slip()) })
   }
 
-  /** Timers of Node.js may come up to 2 ms early. That is the hardest time. */
+  /** Node.js timers may fire up to 2 ms early, which is the worst case. */
   slip(): number {
     return -2
   }
@@ -214,12 +224,12 @@ export class World implements KidKernel, ParentKernel, Protocol {
     this.kids.set(number, kid)
   }
 
-  /** What the clock of a kid shows. */
+  /** A kid's clock reading. */
   clockOf(_kid: number): number {
     return this.now
   }
 
-  /** How much of what is in a pipe the next read gives: a line. */
+  /** How many bytes the next read from a pipe returns: one line. */
   nextRead(text: string): number {
     return text.indexOf('\n') + 1
   }
@@ -249,7 +259,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
     }
   }
 
-  /** Its parked connections end when their clients go, or when it is told to end them. */
+  /** Does nothing: parked connections end when their clients leave, or on `unpark`. */
   drain(): void {}
 
   starved(): number {
@@ -268,7 +278,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return 0
   }
 
-  // What has no time, or is a move of its own.
+  // These take no time here, or are separate moves.
   told(): void {}
   wrote(): void {}
   asked(): void {}
