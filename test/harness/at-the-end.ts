@@ -1,23 +1,26 @@
-/** What must hold at the end of any server. Whatever does not becomes a sentence. */
+/** Checks that must hold after any server has stopped. Each returns a message per violation. */
 
 import type { ServerStatus, StatusCounters } from 'preforkd'
 import { complaints } from './complaints.js'
 import { until, zombies } from './processes.js'
 import type { Started } from './started.js'
 
-/** What must be so, and what to say if it is not. */
+/** A condition, and the message if it is false. */
 export type Rule = readonly [isSo: boolean, sentence: string]
 
-/** The sentences of the rules that are broken. */
+/** The messages of the failed checks. */
 export function broken(rules: readonly Rule[]): string[] {
   return rules.filter(([isSo]) => !isSo).map(([, sentence]) => sentence)
 }
 
-/** What `look` still finds when the time is up: much ends a moment after what it belonged to. */
+/**
+ * Polls `find` until it returns nothing, and returns what remains at the timeout. Many resources
+ * disappear just after their owner.
+ */
 export async function lasting<T>(look: () => T[] | Promise<T[]>, limit?: number): Promise<T[]> {
   let found: T[] | undefined
   const isNothing = async () => {
-    // So that a look that throws is not taken for the end of the time.
+    // Reset this first, so that an exception from `find` is not mistaken for the timeout.
     found = undefined
     found = await look()
     return found.length === 0
@@ -28,12 +31,14 @@ export async function lasting<T>(look: () => T[] | Promise<T[]>, limit?: number)
   return found ?? []
 }
 
-/** Whether nothing is held or ordered. A client sees the end of its connection before the parent does. */
+/**
+ * Whether no connection or order is open. A client sees its connection end before the parent does.
+ */
 export function isAtRest({ counters, states }: ServerStatus): boolean {
   return counters.held + states.ordered + states.late === 0
 }
 
-/** Of a server that serves nobody any more. */
+/** Checks the counters of a server that has no more clients. */
 export function wrongWithCounters(counters: StatusCounters): string[] {
   const { accepted, done, cut, skipped, held, lost } = counters
   const numbers = JSON.stringify(counters)
@@ -43,7 +48,7 @@ export function wrongWithCounters(counters: StatusCounters): string[] {
   ])
 }
 
-/** Of a server that has stopped. */
+/** Checks the status of a stopped server. */
 export function wrongWithLastStatus({ counters, kids, states }: ServerStatus): string[] {
   const { spawns, deaths } = counters
   const rules: Rule[] = [
@@ -54,17 +59,23 @@ export function wrongWithLastStatus({ counters, kids, states }: ServerStatus): s
   return [...wrongWithCounters(counters), ...broken(rules)]
 }
 
-/** Dead processes that their parent does not reap; of these, if it has others that are not its kids. */
+/**
+ * The zombies that `parent` fails to reap. `among` limits this to its kids, if it has other
+ * children.
+ */
 export function unreaped(parent: number, among?: readonly number[], limit?: number) {
   return lasting(() => zombies(parent, among), limit)
 }
 
-/** Processes that outlive a server. */
+/** The processes that outlive a server. */
 export async function leftOf(server: Pick<Started, 'left'>, limit?: number): Promise<string[]> {
   return (await lasting(() => server.left(), limit)).map((pid) => `process ${pid} is left`)
 }
 
-/** Stops a server that runs. It must end well, leave no process, and have warned of nothing but what is `expected`. */
+/**
+ * Stops a running server, and checks that it exits with 0, leaves no process, and logged only
+ * `expected` warnings.
+ */
 export async function wrongWithStop(server: Started, expected?: readonly RegExp[]) {
   const before = server.exit
   const exit = await server.endBy('SIGTERM').catch((error: Error) => error.message)

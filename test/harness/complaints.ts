@@ -1,13 +1,13 @@
-/** What a server complains of, apart from what its machine causes. */
+/** Finds the warnings in a server's log that the test machine does not explain. */
 
-/** The tests may run as root, and beside programs that leave them no core for seconds. */
+/** The tests may run as root, and next to programs that starve them of CPU for seconds. */
 const fromMachine = [
   /^kids run as root, like their parent/,
   /^overload (begins|is over)/,
   /^goes on after \d/,
 ]
 
-/** Those lines of a log that are warnings or worse, unless they are due to the machine or `expected`. */
+/** The log lines at level warn or above that are neither caused by the machine nor `expected`. */
 export function complaints<Line extends { readonly level: number; readonly msg: string }>(
   log: readonly Line[],
   expected: readonly RegExp[] = [],

@@ -1,14 +1,14 @@
 /**
- * A clock for waits in tests: it runs as fast as the processes of this machine do. If forty of them want two cores, each
- * needs twenty times as long, and so does the server that is waited for.
+ * A clock for test timeouts that slows down with the machine's load. If forty processes compete for
+ * two CPUs, each takes twenty times as long, and so does the server under test.
  */
 
 import { readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 
-/** It always runs at this part of the speed at least, so that every wait ends. */
+/** The clock's minimum speed, so that every wait ends. */
 const leastSpeed = 0.04
-/** How often, in milliseconds, to look at how busy the machine is. */
+/** How often to sample the machine's load. */
 const lookEvery = 200
 
 const cores = cpus().length
@@ -16,7 +16,7 @@ let lookedAt = performance.now()
 let passed = 0
 let speed = 1
 
-/** As `performance.now()`: only differences mean something. */
+/** The load-adjusted time. As with `performance.now()`, only differences are meaningful. */
 export function fairNow(): number {
   const since = performance.now() - lookedAt
   if (since < lookEvery) return passed + since * speed
@@ -26,7 +26,7 @@ export function fairNow(): number {
   return passed
 }
 
-/** Calls back once so much time has passed; returns what prevents that. */
+/** Like setTimeout, but in load-adjusted time. Returns a function that cancels the timeout. */
 export function afterFairTime(milliseconds: number, late: () => void): () => void {
   const begun = fairNow()
   const look = setInterval(
@@ -40,7 +40,7 @@ export function afterFairTime(milliseconds: number, late: () => void): () => voi
   return () => clearInterval(look)
 }
 
-/** How many threads of this machine run or would like to; 1 if the system does not tell. */
+/** The number of runnable threads on this machine; 1 if the system does not report it. */
 function wantingCores(): number {
   try {
     return Number(/ (\d+)\//.exec(readFileSync('/proc/loadavg', 'latin1'))?.[1] ?? 1)

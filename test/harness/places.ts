@@ -1,4 +1,4 @@
-/** Where servers listen: ports that are free, and folders for sockets. */
+/** Addresses for test servers: free ports, and directories for Unix sockets. */
 
 import { once } from 'node:events'
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
@@ -8,14 +8,14 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { connectTo, type Place } from '../clients/tcp.js'
 
-/** Whether somebody listens there. */
+/** Whether a connection to the endpoint succeeds. */
 export async function accepts(place: Place): Promise<boolean> {
   const socket = connectTo(place)
   const connected = once(socket, 'connect').then(Boolean, () => false)
   return connected.finally(() => socket.destroy())
 }
 
-/** A port that nobody has at present: this one, or any. Rejects if this one is taken. */
+/** Returns a port that is free now: `wanted`, or any if that is 0. Rejects if `wanted` is taken. */
 export async function freePort(wanted = 0): Promise<number> {
   const server = createServer().listen(wanted, '127.0.0.1')
   await once(server, 'listening')
@@ -24,7 +24,7 @@ export async function freePort(wanted = 0): Promise<number> {
   return port
 }
 
-/** The first of so many free ports in a row, outside the range from which the system gives them to others. */
+/** The first of `count` consecutive free ports, below the system's ephemeral port range. */
 export async function freePorts(count = 1): Promise<number> {
   for (let first = 20_000 + (process.pid % 500) * 20; first < 32_000; first += count) {
     const tried = Array.from({ length: count }, (_, i) => freePort(first + i))
@@ -34,7 +34,10 @@ export async function freePorts(count = 1): Promise<number> {
   throw new Error(`no ${count} free ports in a row`)
 }
 
-/** An empty directory with a path short enough for sockets, which tap's own testdir is not; removed after the test. */
+/**
+ * A temporary directory whose path is short enough for Unix sockets, unlike tap's testdir. Removed
+ * after the test.
+ */
 export function shortDirectory(t: Test): string {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), 'preforkd-')))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))

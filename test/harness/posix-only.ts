@@ -1,4 +1,4 @@
-/** What a server cannot do where the system has no more than POSIX. `npm run test:posix` leaves these tests out. */
+/** The tests that need more than POSIX, which `npm run test:posix` skips. */
 
 const needs: Readonly<Record<string, readonly RegExp[]>> = {
   'the length of a queue': [
@@ -18,7 +18,7 @@ const needs: Readonly<Record<string, readonly RegExp[]>> = {
   'handles of processes (pidfd)': [/^a kid that (makes its parent trace it|dies while another)/],
 }
 
-/** Why a test is left out; false if it is not. */
+/** The reason to skip a test; false if it should run. */
 export function whyNotHere(title: string): string | false {
   if (process.env.PREFORKD_POSIX_ONLY !== '1') return false
   const found = Object.entries(needs).find(([, tests]) => tests.some((test) => test.test(title)))

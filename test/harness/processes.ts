@@ -1,16 +1,16 @@
-/** What tests see of processes: whether they are alive, their zombies, descriptors and states; and bounded waiting. */
+/** Test helpers that inspect processes through /proc, and that wait with a timeout. */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import pTimeout from 'p-timeout'
 import { afterFairTime, fairNow } from './fair-time.js'
 
 /**
- * How long any wait may take, in milliseconds: far more than needed on a busy machine, and less than the 30 s after which a
- * server ends things by itself.
+ * The default timeout of any wait. It is far more than a busy machine needs, and less than the 30 s
+ * after which a server's own timeouts fire.
  */
 export const patience = 25_000
 
-/** The promise, bounded; `what` is what is waited for. Time in which the machine has too few cores counts less. */
+/** Awaits a promise with a load-adjusted timeout. `what` names the awaited thing in the error. */
 export async function within<T>(
   promise: Promise<T>,
   what: string,
@@ -31,13 +31,13 @@ export async function within<T>(
 }
 
 /**
- * Name, state, parent and scheduling policy of a process, as the kernel has them (proc(5)); undefined when there is none. Of
- * the policies SCHED_OTHER is 0, SCHED_BATCH 3.
+ * A process's name, state, parent and scheduling policy from /proc/PID/stat; undefined if it does
+ * not exist. Policy 0 is SCHED_OTHER, and 3 is SCHED_BATCH.
  */
 export function lookAt(pid: number) {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-    // The name in brackets may itself hold brackets and blanks.
+    // The name in parentheses may itself contain parentheses and spaces.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     const [state = '', parent = ''] = fields
     const name = stat.slice(stat.indexOf('(') + 1, stat.lastIndexOf(')'))
@@ -47,13 +47,15 @@ export function lookAt(pid: number) {
   }
 }
 
-/** Whether a process runs; a zombie does not. */
+/** Whether a process exists and is not a zombie. */
 export function isAlive(pid: number): boolean {
   const found = lookAt(pid)
   return found !== undefined && !['Z', 'X'].includes(found.state)
 }
 
-/** Dead processes that their parent has not reaped; of these, if it has others that do not matter. */
+/**
+ * The zombie children of `parent`. `among` limits the search if it has children that do not matter.
+ */
 export function zombies(parent = process.pid, among: readonly number[] = allPids()): string[] {
   return among.flatMap((pid) => {
     const found = lookAt(pid)
@@ -61,23 +63,23 @@ export function zombies(parent = process.pid, among: readonly number[] = allPids
   })
 }
 
-/** Living processes whose parent this is. */
+/** The live child processes of `parent`. */
 export function offspring(parent: number): number[] {
   return allPids().filter((pid) => lookAt(pid)?.parent === parent && isAlive(pid))
 }
 
-/** Living processes that have this in their environment, whoever their parent is by now. */
+/** The live processes whose environment contains `mark`, even if they were reparented. */
 export function withEnvironment(mark: string): number[] {
   return allPids().filter((pid) => hasInEnvironment(pid, mark))
 }
 
-/** Kills processes that the test has caused, without waiting for their end. */
+/** Sends SIGKILL to processes that the test started, without waiting for them to exit. */
 export function killAll(pids: readonly number[]): void {
   for (const pid of pids) {
     try {
       process.kill(pid, 'SIGKILL')
     } catch {
-      // It has ended with its parent just now.
+      // It has just exited together with its parent.
     }
   }
 }
@@ -96,8 +98,8 @@ export function isHeir(pid: number): boolean {
 }
 
 /**
- * The new parent of an upgrade, once it runs its own program. Before that it must not be stopped: the old parent waits for the
- * start of the program, for ever and in a system call.
+ * Waits until the new parent of an upgrade has called exec(), and returns its pid. It must not be
+ * stopped earlier, because the old parent blocks in spawn until then.
  */
 export async function heirOf(old: number): Promise<number> {
   const heir = () => offspring(old).find(isHeir)
@@ -111,20 +113,20 @@ function allPids(): number[] {
     .map(Number)
 }
 
-/** The open descriptors of a process and what they are. */
+/** The open file descriptors of a process, each with its target. */
 export function descriptorsOf(pid: number | 'self' = 'self'): string[] {
   const found: string[] = []
   for (const fd of readdirSync(`/proc/${pid}/fd`)) {
     try {
       found.push(`${fd} -> ${readlinkSync(`/proc/${pid}/fd/${fd}`)}`)
     } catch {
-      // That was the directory's own.
+      // That was the fd of the directory listing itself.
     }
   }
   return found
 }
 
-/** What a kid has open that has one listener and nothing to do: its pipes, and what its parent gave it as 0 to 2. */
+/** The fds of an idle kid with one listener: stdio, the listener and its two pipes. */
 export const descriptorsOfKid = [
   /^0 -> \/dev\/null$/,
   /^1 -> /,
@@ -135,8 +137,9 @@ export const descriptorsOfKid = [
 ] as const
 
 /**
- * Settles once `done`. For what no event tells, such as another process's state. It asks every millisecond at first, and
- * less often in a long wait: to ask costs CPU time, which the process that is waited for needs.
+ * Polls until `done` returns true, for conditions without an event, such as another process's
+ * state. It polls every millisecond at first and less often later, because polling takes CPU from
+ * the awaited process.
  */
 export async function until(
   done: () => boolean | Promise<boolean>,
@@ -152,9 +155,12 @@ export async function until(
   }
 }
 
-/** Sends a signal to a process that the test has caused; settles when it is stopped, after SIGSTOP, or gone, after SIGKILL. */
+/**
+ * Signals a process that the test started. After SIGSTOP or SIGKILL, waits until it has stopped or
+ * died.
+ */
 export async function signal(pid: number, name: NodeJS.Signals): Promise<void> {
-  // 0 and NaN would be the group of this process.
+  // 0 or NaN would signal this process's own group.
   if (!(pid > 0)) throw new Error(`${pid} is no process`)
   process.kill(pid, name)
   if (name === 'SIGSTOP')
@@ -162,12 +168,15 @@ export async function signal(pid: number, name: NodeJS.Signals): Promise<void> {
   if (name === 'SIGKILL') await until(() => !isAlive(pid), `process ${pid} to be gone`)
 }
 
-/** Holds up this process's event loop, as a parent with other work to do might be. */
+/** Blocks this process's event loop, as other work in an embedding program might. */
 export function hold(milliseconds: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds)
 }
 
-/** Lets time pass, to see that nothing happens in it, or that something can wait; never to wait for something. */
+/**
+ * Sleeps, to check that nothing happens meanwhile or that something can wait. Never use it to wait
+ * for an event.
+ */
 export function pass(milliseconds: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, milliseconds))
 }

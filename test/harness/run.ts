@@ -1,4 +1,4 @@
-/** Runs the command as a user does, and sees at its end that it left nothing running. */
+/** Runs the CLI as a user does, and checks afterwards that it left no process behind. */
 
 import { PreforkdError } from 'preforkd'
 import type { Test } from 'tap'
@@ -12,11 +12,11 @@ export { freePorts } from './places.js'
 export { fixture, type Ready } from './started.js'
 
 export interface RunOptions extends StartOptions {
-  /** Flags of Node.js itself. */
+  /** Flags for Node.js itself. */
   readonly flags?: readonly string[]
-  /** Another program than the command. */
+  /** A script to run instead of the CLI. */
   readonly program?: string
-  /** Another Node.js than that of this process. */
+  /** A Node.js binary to use instead of this process's. */
   readonly node?: string
 }
 
@@ -27,23 +27,23 @@ export class Run extends Started {
     t.teardown(() => this.killAll())
   }
 
-  /** A connection to the first address of the ready line. */
+  /** Connects to the first address in the `ready` log line. */
   client(options?: ClientOptions): Client {
     return new Client(this.address(), options)
   }
 
-  /** What a connection of its own is answered. */
+  /** Opens a connection, and returns the text that the server sends. */
   async ask(options?: ClientOptions): Promise<string> {
     return (await this.client(options).outcome).text
   }
 
-  /** Stops it gracefully, and asserts that it ends well. */
+  /** Stops the server gracefully, and asserts exit code 0. */
   async stop(t: Test): Promise<void> {
     this.signal('SIGTERM')
     t.equal(await this.end(t), 0, 'exit code')
   }
 
-  /** Waits for its end, then asserts that nothing of it runs any more; gives what it ended with. */
+  /** Waits for the exit, and asserts that no process is left. Returns the exit code or signal. */
   async end(t: Test, limit = patience): Promise<Exit> {
     const code = await within(this.ended, 'the command to end', limit)
     t.strictSame(await leftOf(this), [], 'nothing is left running')
@@ -51,14 +51,14 @@ export class Run extends Started {
   }
 }
 
-/** A server that is up. It has one kid and any port, unless the arguments say otherwise. */
+/** Starts a server and waits until it is ready. By default it has one kid and an ephemeral port. */
 export async function serve(t: Test, args: readonly string[], options?: RunOptions): Promise<Run> {
   const run = new Run(t, ['--listen', '127.0.0.1:0', '--kids', '1', ...args], options)
   await run.ready()
   return run
 }
 
-/** What a command prints that ends well. */
+/** Runs the CLI, asserts exit code 0, and returns its stdout. */
 export async function printed(
   t: Test,
   args: readonly string[],
@@ -69,7 +69,10 @@ export async function printed(
   return run.stdout
 }
 
-/** Runs the command to its refusal: `sentence` is the whole last line without the program's name. */
+/**
+ * Runs the CLI, and asserts that it fails with `code`. `message` is the last line of stderr without
+ * the `preforkd: ` prefix.
+ */
 export async function refused(
   t: Test,
   args: string[],
@@ -84,14 +87,14 @@ export async function refused(
   const said = last.slice('preforkd: '.length)
   if (typeof sentence === 'string') t.equal(said, sentence)
   else t.match(said, sentence)
-  t.equal(run.stdout, '', 'nothing is said on standard output')
+  t.equal(run.stdout, '', 'stdout is empty')
   t.notMatch(run.stderr, /(src|dist)\/(cli|parent|preforker|options)/, 'no stack trace of ours')
   return run
 }
 
 /**
- * The same for tables: it runs `--check` in this process, which saves a start of Node.js for each row. The error has the
- * sentence and the exit code with which the command ends; `refused` shows that it does.
+ * Like `assertCliFails`, for tables of cases: runs `--check` in this process, which saves a Node.js
+ * start per row. The error carries the message and the exit code that the CLI would use.
  */
 export async function checkRefuses(
   t: Test,

@@ -1,4 +1,7 @@
-/** Runs a test against a server in this process, and sees at its end that nothing is left and everything adds up. */
+/**
+ * Runs a test against an in-process server, and checks afterwards that nothing leaked and the
+ * counters add up.
+ */
 
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -21,18 +24,21 @@ import { fixture, type LogLine } from './started.js'
 
 export { fixture, type LogLine }
 
-/** What a test says about the server beside its options. */
+/** A test's expectations, passed along with the server's options. */
 export interface Expectations {
-  /** Each must match a line logged as a warning or worse; what matches none of them or of `mayLog` fails the test. */
+  /**
+   * Each pattern must match a line at level warn or above. Such a line that matches neither these
+   * nor `mayLog` fails the test.
+   */
   readonly logs?: readonly RegExp[]
   readonly mayLog?: readonly RegExp[]
-  /** The test leaves connections or orders that nobody will end: no use waiting for that. */
+  /** The test leaves connections or orders open, so do not wait for them to end. */
   readonly unfinished?: boolean
 }
 
 export type ServerOptions = PreforkerOptions & Expectations
 
-/** An event of the server, and when it came. */
+/** A server event with its timestamp. */
 export type Seen<Name extends keyof PreforkerEvents> = {
   at: number
 } & (PreforkerEvents[Name] extends [infer Told] ? Told : unknown)
@@ -53,22 +59,23 @@ const names = [
   'stop',
 ] as const satisfies readonly (keyof PreforkerEvents)[]
 
-/** The options of a server whose kids are a foreign program: `name` is a file under test/fixtures/kids. */
+/** The options for a server whose kids are a third-party program, from test/fixtures/kids. */
 export function foreign(name: string, env: Record<string, string> = {}): PreforkerOptions {
   return { kid: [process.execPath, fixture(`kids/${name}.js`)], env }
 }
 
-/** The option that names a handler under test/fixtures/handlers. */
+/** The options for a handler from test/fixtures/handlers. */
 export function handler(name: string): PreforkerOptions {
   return { handler: fixture(`handlers/${name}.js`) }
 }
 
-/** A path for a Unix socket, short enough for one, in a directory that is removed after the test. */
+/** A short enough path for a Unix socket, in a directory that is removed after the test. */
 export function socketPath(t: Test): string {
   return join(shortDirectory(t), 's')
 }
 
-// libuv opens a descriptor with the first stream of a process, and keeps it. It is no leak of a server.
+// libuv opens a spare fd with a process's first stream, and keeps it. Trigger that now, so that it
+// does not look like a leak.
 createServer().listen(0, '127.0.0.1').close()
 
 /** A server under test. */
@@ -104,14 +111,16 @@ export class Served {
     process.on('warning', this.#onWarning)
   }
 
-  /** What has been told so far under a name. */
+  /** The events with this name so far. */
   seen<Name extends keyof PreforkerEvents>(name: Name): Seen<Name>[] {
     return this.#seen
       .filter((event) => event.name === name)
       .map(({ at, told }) => ({ at, ...told }) as unknown as Seen<Name>)
   }
 
-  /** Settles once so many events of a name were told that match; those of the past count. */
+  /**
+   * Waits until `count` matching events have been emitted, including past ones. Returns the last.
+   */
   async event<Name extends keyof PreforkerEvents>(
     name: Name,
     matches: (event: Seen<Name>) => boolean = () => true,
@@ -122,13 +131,13 @@ export class Served {
     return found()[count - 1] as Seen<Name>
   }
 
-  /** Settles once `done`; asked after every turn of the parent. */
+  /** Waits until `done` returns true, checking after every turn of the parent. */
   until(done: () => boolean, what = String(done), milliseconds?: number): Promise<void> {
     if (done()) return Promise.resolve()
     let check = () => {}
     const so = new Promise<void>((resolve) => {
       check = () => done() && resolve()
-      // The last event comes when no turn will follow.
+      // No turn follows the last events, so check on those too.
       this.server.on('round', check).on('stop', check).on('gone', check)
     })
     return within(so, what, milliseconds).finally(() =>
@@ -136,22 +145,22 @@ export class Served {
     )
   }
 
-  /** Settles once so many lines were logged that match. Returns the last of them. */
+  /** Waits until `count` log lines match. Returns the last of them. */
   async logged(pattern: RegExp, count = 1): Promise<LogLine> {
     const found = () => this.log.filter(({ msg }) => pattern.test(msg))[count - 1]
-    // Output of kids is logged without a turn of the parent's.
+    // Poll, because the output of kids is logged without a turn of the parent.
     await until(() => found() !== undefined, `a log line like ${pattern}`)
     return found() as LogLine
   }
 
-  /** A new connection. */
+  /** Opens a client connection. */
   client(options: ClientOptions = {}, listener = 0): Client {
     const client = new Client(this.server.addresses[listener], options)
     this.#clients.push(client)
     return client
   }
 
-  /** One connection from its beginning to its end. */
+  /** Opens a connection, and resolves with its outcome when it has ended. */
   ask(options: ClientOptions = {}, listener = 0): Promise<Outcome> {
     return this.client(options, listener).outcome
   }
@@ -160,14 +169,17 @@ export class Served {
     return this.server.status().counters
   }
 
-  /** Asserts what was counted, once the parent has heard of it. A client may see the end of its connection before. */
+  /**
+   * Waits for the counters to match, then asserts them. A client may see its connection end before
+   * the parent does.
+   */
   async counts(t: Test, wanted: Partial<Served['counters']>): Promise<void> {
     const isSo = () =>
       Object.entries(wanted).every(
         ([name, count]) =>
           typeof count !== 'number' || this.counters[name as keyof typeof wanted] === count,
       )
-    // If it does not come to be so, the assertion says what is there instead.
+    // Ignore the timeout: the assertion shows the actual values.
     await this.until(isSo, 'the counters').catch(() => {})
     t.match(this.counters, wanted)
   }
@@ -179,12 +191,12 @@ export class Served {
     return pid
   }
 
-  /** Pids of the kids alive that are in the scoreboard. */
+  /** The pids of the kids in the server's status. */
   get living(): number[] {
     return this.server.status().kids.map(({ pid }) => pid as number)
   }
 
-  /** Ends what is left, then asserts what must be so at the end of every test. */
+  /** Stops the server, then runs the checks that apply to every test. */
   async close(t: Test): Promise<void> {
     for (const client of this.#clients) await client.drop()
     if (!this.#expectations.unfinished) await this.#atRest().catch((error) => t.fail(error))
@@ -196,24 +208,25 @@ export class Served {
     const status = this.server.status()
     const { phase, counters, listeners } = status
     t.ok(['stopped', 'new'].includes(phase), `the server has stopped: ${phase}`)
-    t.strictSame(wrongWithLastStatus(status), [], 'everything adds up')
+    t.strictSame(wrongWithLastStatus(status), [], 'the final status is consistent')
     t.strictSame([...this.pids.values()].filter(isAlive), [], 'no kid is left')
     t.strictSame(await unreaped(process.pid), [], 'no zombie is left')
-    t.equal(this.seen('order').length, counters.orders, 'every order given was told, once')
-    // The descriptors of clients and of last words are closed a moment after they end.
+    t.equal(this.seen('order').length, counters.orders, 'every order was emitted exactly once')
+    // The fds of clients and of kids' output close shortly after they end.
     const extra = () => descriptorsOf().length - this.#descriptors.length
     await until(() => extra() <= 0, 'descriptors to be closed').catch(() => {})
-    // Those of tests before may have closed only now.
-    if (extra() > 0) t.strictSame(descriptorsOf(), this.#descriptors, 'descriptors are as before')
+    // There may be fewer than before, if fds of earlier tests closed only now.
+    if (extra() > 0)
+      t.strictSame(descriptorsOf(), this.#descriptors, 'no file descriptor has leaked')
     for (const { address } of listeners) {
       if (address.startsWith('unix:'))
         t.notOk(existsSync(address.slice(5)), 'no socket file is left')
     }
     this.#closeLog(t)
-    t.strictSame(this.#warnings, [], 'Node.js has warned of nothing')
+    t.strictSame(this.#warnings, [], 'Node.js emitted no warning')
   }
 
-  /** Settles when kids have said all that they have to say. */
+  /** Waits until kids have reported all their connections and orders. */
   #atRest(): Promise<void> {
     return this.until(() => {
       const status = this.server.status()
@@ -234,14 +247,14 @@ export class Served {
       )
     }
     const unexpected = complaints(this.log, [...logs, ...mayLog]).map(({ msg }) => msg)
-    t.strictSame(unexpected, [], 'the log warns of nothing unexpected')
-    // What kids say comes with its line ends escaped.
+    t.strictSame(unexpected, [], 'the log has no unexpected warning')
+    // Newlines in the output of kids appear escaped, so check for both forms.
     const broken = this.log.map(({ msg }) => msg).filter((msg) => /\n|\\x0a/.test(msg))
     t.strictSame(broken, [], 'each message is one line')
   }
 }
 
-/** A test of a server that was started; it is stopped and checked at the end, whatever the body did. */
+/** Defines a test with a started server, which is always stopped and checked afterwards. */
 export function withServer(
   title: string,
   options: ServerOptions | ((t: Test) => ServerOptions),
@@ -253,7 +266,7 @@ export function withServer(
   })
 }
 
-/** The same, but the body starts it. */
+/** Like `withServer`, but the test body starts the server. */
 export function withNewServer(
   title: string,
   options: ServerOptions | ((t: Test) => ServerOptions),
@@ -264,7 +277,7 @@ export function withNewServer(
     try {
       await body(t, served)
     } catch (error) {
-      // The log says more about a wait in vain than the wait does.
+      // The log explains a timeout better than the error does.
       t.comment(served.log.map(({ level, msg }) => `${level} ${msg}`).join('\n'))
       t.comment(JSON.stringify(served.server.status()))
       throw error

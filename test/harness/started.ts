@@ -1,4 +1,7 @@
-/** A server, or any other program, in a process of its own: started, heard, signalled, ended, and searched for what it has left. */
+/**
+ * Runs a server or any other program as a child process: captures its output, signals it, and finds
+ * leftover processes.
+ */
 
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -8,7 +11,7 @@ import { placeOf } from '../clients/tcp.js'
 import { accepts } from './places.js'
 import { killAll, offspring, until, withEnvironment, within } from './processes.js'
 
-/** The built command. */
+/** The path of the built CLI. */
 export const command = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url))
 
 /** The path of a file under test/fixtures. */
@@ -17,14 +20,14 @@ export function fixture(path: string): string {
 }
 
 export interface StartOptions {
-  /** Of our environment it has nothing but the path. */
+  /** Apart from these, the process inherits only PATH. */
   readonly env?: Readonly<NodeJS.ProcessEnv> | undefined
   readonly cwd?: string | undefined
-  /** Runs as this user and group instead of ours. */
+  /** Runs the process with this uid and gid. */
   readonly uid?: number
-  /** Descriptors that it inherits: their numbers there, and here. `ipc` is the channel of Node.js. */
+  /** The fds to inherit: the child's number mapped to ours. `ipc` is the Node.js IPC channel. */
   readonly inherits?: Readonly<Record<number, number | 'ipc'>>
-  /** How long, in milliseconds, each wait for it may take, if that is more than usual. */
+  /** The timeout of each wait for this process, if it needs more than the default. */
   readonly patience?: number
 }
 
@@ -48,7 +51,7 @@ export interface Ready extends LogLine {
 
 const readyLine = /^ready: /
 
-/** These end with this process. Kids of a parent that is killed are ended by the kernel. */
+/** These are killed when this process exits. The kernel then kills the kids of such a parent. */
 const running = new Set<ChildProcess>()
 process.once('exit', () => {
   for (const each of running) each.kill('SIGKILL')
@@ -58,23 +61,25 @@ export class Started {
   readonly process: ChildProcess
   stdout = ''
   stderr = ''
-  /** Undefined as long as its first process runs. */
+  /** Undefined while the initial process is running. */
   exit: Exit | undefined
-  /** Settles when nobody is left who could print anything: after an upgrade, when the last parent has ended. */
+  /**
+   * Settles when stdout and stderr are closed: after an upgrade, when the last parent has exited.
+   */
   readonly ended: Promise<Exit>
-  /** Whatever it starts is found again by this value in the environment. */
+  /** A marker in the environment, by which all descendants can be found. */
   readonly #mark = randomUUID()
   readonly #patience: number | undefined
   readonly #parsed = { upTo: 0, lines: [] as LogLine[] }
   #isSilent = false
 
-  /** `words` are the whole command line. */
+  /** The first argument is the whole command line. */
   constructor([first = '', ...rest]: readonly string[], options: StartOptions = {}) {
     const { env, cwd, uid, inherits = {}, patience } = options
     this.#patience = patience
     const stdio: StdioOptions = ['ignore', 'pipe', 'pipe']
     for (const [there, here] of Object.entries(inherits)) stdio[Number(there)] = here
-    // What is passed over is closed in the new process.
+    // Gaps in the fd numbers are closed in the child.
     for (let fd = 0; fd < stdio.length; fd++) stdio[fd] ??= 'ignore'
     const whole = { PATH: process.env.PATH, ...env, PREFORKD_TEST_RUN: this.#mark }
     this.process = spawn(first, rest, { stdio, env: whole, cwd, uid, gid: uid })
@@ -95,7 +100,7 @@ export class Started {
         resolve(signal ?? code)
       })
     })
-    // Whoever waits for a program that cannot be started is told why.
+    // Put a spawn error into stderr, so that a waiting test shows it.
     this.ended.catch((error: Error) => {
       this.stderr += `${error.message}\n`
     })
@@ -105,46 +110,46 @@ export class Started {
     return this.process.pid as number
   }
 
-  /** The kids it has now. */
+  /** The pids of the current child processes. */
   get kids(): number[] {
     return offspring(this.pid)
   }
 
-  /** The log so far, a record a line; lines that are no JSON are left out. */
+  /** The parsed log so far. Lines that are not JSON are skipped. */
   get log(): LogLine[] {
     return [...this.#records()]
   }
 
-  /** The messages of the log that match. */
+  /** The log messages that match. */
   lines(pattern: RegExp): string[] {
     return this.#matching(pattern).map(({ msg }) => msg)
   }
 
-  /** Settles once it has logged so many such lines; gives the last of them. */
+  /** Waits until `count` log lines match. Returns the last of them. */
   async logged(pattern: RegExp, count = 1, limit?: number): Promise<LogLine> {
     const found = () => this.#matching(pattern)[count - 1]
     await this.#until(() => found() !== undefined, `${count} log lines like ${pattern}`, limit)
     return found() as LogLine
   }
 
-  /** The same for a program that has no such log: settles once these words have come so many times. */
+  /** For a program without a JSON log: waits until `text` has been printed `count` times. */
   prints(words: string, count = 1): Promise<void> {
     const isSo = () => `${this.stdout}${this.stderr}`.split(words).length > count
     return this.#until(isSo, `${count} times '${words}'`)
   }
 
-  /** Settles once it serves: all the kids it starts with are up. */
+  /** Waits for the `ready` log line, when all initial kids are up. */
   async ready(): Promise<Ready> {
     return (await this.logged(readyLine)) as Ready
   }
 
-  /** The same for a program that does not say so. */
+  /** For a program that logs no `ready` line: waits until it accepts connections. */
   listens(where: Place | number | string): Promise<void> {
     const place = placeOf(where)
     return this.#until(() => accepts(place), `a listener at ${JSON.stringify(place)}`)
   }
 
-  /** Where it listens, by the first line that says that it is ready. */
+  /** A listener's address, from the first `ready` log line. */
   address(listener = 0): Place {
     const ready = this.#records().find(({ msg }) => readyLine.test(msg)) as Ready | undefined
     return placeOf(ready?.addresses[listener] ?? '')
@@ -154,28 +159,34 @@ export class Started {
     this.process.kill(name)
   }
 
-  /** Signals it, and waits for its end. */
+  /** Sends a signal, and waits for the exit. */
   endBy(name: NodeJS.Signals): Promise<Exit> {
     this.signal(name)
     return within(this.ended, `the end by ${name} of:\n${this.lastWords}`, this.#patience)
   }
 
-  /** Whatever of it runs still, whoever its parent is by now. */
+  /**
+   * The pids of the process and all its descendants that are still alive, even if they were
+   * reparented.
+   */
   left(): number[] {
     return withEnvironment(`PREFORKD_TEST_RUN=${this.#mark}`)
   }
 
-  /** Kills that, whatever has become of the test. */
+  /** Kills all those processes, whatever the test's result. */
   killAll(): void {
     killAll(this.left())
   }
 
-  /** The last that it has printed. */
+  /** The last 30 lines of output. */
   get lastWords(): string {
     return `${this.stdout}${this.stderr}`.split('\n').slice(-30).join('\n')
   }
 
-  /** Rejects as soon as nothing can come any more. What it has printed says more about a wait in vain than the wait does. */
+  /**
+   * Polls for a condition, and rejects as soon as the output has closed. The error includes the
+   * last output, which explains a timeout best.
+   */
   async #until(isSo: () => boolean | Promise<boolean>, what: string, limit = this.#patience) {
     const isOver = async () => {
       const wasSilent = this.#isSilent
@@ -192,7 +203,7 @@ export class Started {
     return this.#records().filter(({ msg }) => pattern.test(msg))
   }
 
-  /** Each line is parsed once: a long run has millions. */
+  /** Parses each line only once, because a long run has millions. */
   #records(): readonly LogLine[] {
     const upTo = this.stderr.lastIndexOf('\n') + 1
     for (const line of this.stderr.slice(this.#parsed.upTo, upTo).split('\n')) {
