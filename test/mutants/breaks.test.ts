@@ -1,4 +1,4 @@
-/** That each kind of break is made, and that changes which nobody could notice are not. */
+/** Tests that each kind of mutation is generated, and that equivalent mutants are not. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -23,7 +23,7 @@ const made: readonly [kind: string, source: string, ...results: string[]][] = [
 ]
 
 for (const [kind, source, ...results] of made) {
-  t.test(`${kind}: ${source}`, async (t) => {
+  t.test(`mutations: ${kind}: ${source}`, async (t) => {
     const ofKind = breaksOf(source).filter((each) => each.kind === kind)
     const texts = ofKind.map((each) => broken(source, each))
     t.same(texts, results)
@@ -31,19 +31,19 @@ for (const [kind, source, ...results] of made) {
 }
 
 const equivalent: readonly [why: string, source: string, kind: string][] = [
-  ['of equal ones either is the smaller', 'x = a < b ? a : b', 'move a limit by one'],
-  ['a larger one replaces the largest', 'if (a > most) most = a', 'move a limit by one'],
-  ['nothing is done for an empty list', 'if (a.length === 0) return', 'leave out a branch'],
-  ['whoever gets the promise waits', 'async () => { return await a() }', 'do not wait'],
-  ['a log line is text', "log.info({ is: true }, 'up')", 'drop a statement'],
-  ['a log line is text', "log.info({ is: true }, 'up')", 'turn a flag'],
-  ['other work keeps the process alive', 'timer.unref()', 'drop a statement'],
-  ['a value that is kept is made again', 'a ??= b()', 'drop a statement'],
-  ['a type is no value', 'type A = true', 'turn a flag'],
+  ['with equal values either one is the minimum', 'x = a < b ? a : b', 'move a limit by one'],
+  ['an equal value leaves the maximum unchanged', 'if (a > most) most = a', 'move a limit by one'],
+  ['an empty list needs no work', 'if (a.length === 0) return', 'leave out a branch'],
+  ['the caller awaits the promise anyway', 'async () => { return await a() }', 'do not wait'],
+  ['log calls are not mutated', "log.info({ is: true }, 'up')", 'drop a statement'],
+  ['log calls are not mutated', "log.info({ is: true }, 'up')", 'turn a flag'],
+  ['other handles keep the process alive', 'timer.unref()', 'drop a statement'],
+  ['a cached value would just be recomputed', 'a ??= b()', 'drop a statement'],
+  ['a literal type is not a value', 'type A = true', 'turn a flag'],
 ]
 
 for (const [why, source, kind] of equivalent) {
-  t.test(`${why}: not "${kind}" of ${source}`, async (t) => {
+  t.test(`mutations: "${kind}" is not generated for ${source} (${why})`, async (t) => {
     t.same(
       breaksOf(source).filter((each) => each.kind === kind),
       [],
@@ -59,17 +59,20 @@ const probes: readonly [kind: string, body: string, ...differsAt: number[]][] = 
 ]
 
 for (const [kind, body, ...differsAt] of probes) {
-  t.test(`the probe of "${kind}" changes nothing, and tells only where that would`, async (t) => {
-    const source = `export default (n) => { ${body} }`
-    const one = breaksOf(source).find((each) => each.kind === kind)
-    const notes = `${t.testdir()}/notes`
-    const load = async (text: string) =>
-      (await import(`data:text/javascript,${encodeURIComponent(text)}`)).default
-    for (const n of [0, 1, 2]) {
-      writeFileSync(notes, '')
-      const withProbe = await load(probed(source, one as Break, notes, `${n}`))
-      t.equal(withProbe(n), (await load(source))(n))
-      t.equal(readFileSync(notes, 'utf8') !== '', differsAt.includes(n), `at ${n}`)
-    }
-  })
+  t.test(
+    `mutations: the probe for "${kind}" in { ${body} } keeps the behavior, and fires only where the mutant differs`,
+    async (t) => {
+      const source = `export default (n) => { ${body} }`
+      const one = breaksOf(source).find((each) => each.kind === kind)
+      const notes = `${t.testdir()}/notes`
+      const load = async (text: string) =>
+        (await import(`data:text/javascript,${encodeURIComponent(text)}`)).default
+      for (const n of [0, 1, 2]) {
+        writeFileSync(notes, '')
+        const withProbe = await load(probed(source, one as Break, notes, `${n}`))
+        t.equal(withProbe(n), (await load(source))(n))
+        t.equal(readFileSync(notes, 'utf8') !== '', differsAt.includes(n), `at ${n}`)
+      }
+    },
+  )
 }

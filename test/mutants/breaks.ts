@@ -1,8 +1,8 @@
-/** Small deliberate breaks of a source file, made from its syntax tree. Pure. */
+/** Generates small mutations of a source file from its syntax tree, for mutation testing. Pure. */
 
 import ts from 'typescript'
 
-/** Replaces what stands from `start` to `end` by `text`. */
+/** Replaces the source from `start` to `end` with `text`. */
 export interface Edit {
   readonly start: number
   readonly end: number
@@ -10,9 +10,12 @@ export interface Edit {
 }
 
 export interface Break extends Edit {
-  /** What it does, in words. */
+  /** A description of the kind of mutation. */
   readonly kind: string
-  /** Changes nothing, but tells when the break would. See `probed`. */
+  /**
+   * An edit that keeps the behavior, but records when the mutation would have changed it. See
+   * `applyProbe`.
+   */
   readonly probe: Edit
 }
 
@@ -26,15 +29,20 @@ const moved = new Map([
 ])
 
 /**
- * Log lines are texts. Whether a timer keeps a process alive shows only where nothing else does, and whether a value is kept
- * only in the time that it takes.
+ * Statements that are not mutated: log calls are only text, unref() shows only if nothing else
+ * keeps the process alive, and caching affects only speed.
  */
 const harmless = /(^|[.#])(log|logger|announcer|console)\b.*\(|\.unref\(\)$|^\S+ \?\?= /s
 
-/** The smaller or larger of two, as in `a < b ? a : b` or `if (a < b) b = a`: of equal ones, either will do. */
+/**
+ * Matches a minimum or maximum such as `a < b ? a : b` or `if (a < b) b = a`, where `<` and `<=`
+ * are equivalent.
+ */
 const choice = /^(?:if \()?(\S+) [<>]=? (\S+?)\)? (?:\? )?(?:\1 [:=] \2|\2 [:=] \1)$/
 
-/** A condition that only spares a loop, or a call, that would find nothing to do: `if (list.length === 0) return`. */
+/**
+ * Whether a condition only skips work that would do nothing, as in `if (list.length === 0) return`.
+ */
 function sparesWork(statement: ts.IfStatement): boolean {
   const isEmpty = /\.(length|size) === 0$/.test(statement.expression.getText())
   return isEmpty && /^return( \[\]| nothing)?$/.test(statement.thenStatement.getText())
@@ -46,7 +54,9 @@ const edit = (node: ts.Node, text: string): Edit => ({
   text,
 })
 
-/** A probe that tells whenever an expression is evaluated, or only if it is true or false. */
+/**
+ * A probe that fires whenever an expression is evaluated, or only when its truth value equals `is`.
+ */
 const when = (node: ts.Node, is?: boolean) => edit(node, `$tell(${node.getText()}, ${is})`)
 
 type Change = [kind: string, node: ts.Node, text: string, probe: Edit]
@@ -63,7 +73,8 @@ function changesOf(node: ts.Node): Change[] {
     if (sparesWork(node)) return []
     const isAlone = elseStatement === undefined
     const rest = isAlone ? ';' : `if (${expression.getText()}) ${thenStatement.getText()}`
-    // A call in the condition goes with the statement, which may show whatever it returns.
+    // Removing the statement also removes any call in its condition, which can matter whatever the
+    // call returns.
     const tellsIf = isAlone && expression.getText().includes('(') ? undefined : isAlone
     return [negated(expression), ['leave out a branch', node, rest, when(expression, tellsIf)]]
   }
@@ -101,7 +112,7 @@ function changesOf(node: ts.Node): Change[] {
       return ['drop a bound', node, `${node.expression.getText()}(${rest})`, when(node)]
     })
   }
-  // Whoever gets the promise waits for it.
+  // `return await` is skipped, because the caller awaits the promise anyway.
   if (ts.isAwaitExpression(node) && !ts.isReturnStatement(node.parent)) {
     return [['do not wait', node, node.expression.getText(), when(node.expression)]]
   }
@@ -117,12 +128,12 @@ function changesOf(node: ts.Node): Change[] {
   return []
 }
 
-/** All breaks of a file; some of them may not compile. */
+/** All mutations of a file. Some may not compile. */
 export function breaksOf(source: string): Break[] {
   const file = ts.createSourceFile('source.ts', source, ts.ScriptTarget.ES2022, true)
   const breaks: Break[] = []
   const visit = (node: ts.Node): void => {
-    // What a log line says, and with which level, is text.
+    // Do not mutate the text or level of log calls.
     if (ts.isExpressionStatement(node) && harmless.test(node.getText())) return
     for (const [kind, place, text, probe] of changesOf(node)) {
       breaks.push({ ...edit(place, text), kind, probe })
@@ -137,7 +148,9 @@ export function broken(source: string, { start, end, text }: Edit): string {
   return source.slice(0, start) + text + source.slice(end)
 }
 
-/** The source with the probe of a break. It appends the time and `name` to the file `notes`, at most every 20 ms. */
+/**
+ * Applies a mutation's probe, which appends the time and `name` to `hitsFile` at most every 20 ms.
+ */
 export function probed(source: string, { probe }: Break, notes: string, name: string): string {
   return `${broken(source, probe)}
     import { appendFileSync as $append } from 'node:fs'

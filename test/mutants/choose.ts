@@ -1,4 +1,4 @@
-/** Chooses breaks by a seed, and leaves out those that do not compile. */
+/** Picks mutations at random from a seed, and skips those that do not compile. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path/posix'
@@ -9,11 +9,11 @@ import { type Break, breaksOf, broken } from './breaks.js'
 export interface Chosen extends Break {
   readonly file: string
   readonly line: number
-  /** What stood there. */
+  /** The original source text. */
   readonly before: string
 }
 
-/** They take turns. */
+/** Mutations are taken from these areas in rotation. */
 const parts = [
   /^src\/core\//,
   /^src\/features\//,
@@ -23,7 +23,7 @@ const parts = [
   /^src\/(protocol|system)\//,
 ]
 
-/** Says whether a file compiles with another text. */
+/** Returns a function that checks whether a file still compiles with different content. */
 function compiler(): (file: string, text: string) => boolean {
   const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile)
   const whole = { ...config, include: ['src'] }
@@ -46,7 +46,7 @@ function compiler(): (file: string, text: string) => boolean {
   }
 }
 
-/** So many breaks of the files whose path begins with `only`, at most one of each file. */
+/** Picks `count` mutations in files whose path starts with `only`, at most one per file. */
 export function choose(seed: number, count: number, only: string): Chosen[] {
   const random = randomFrom(seed)
   const files = readdirSync('src', { recursive: true, encoding: 'utf8' })

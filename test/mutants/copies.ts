@@ -1,4 +1,7 @@
-/** Runs tests in copies of the project, each in a folder beside this one, which stays whole. */
+/**
+ * Runs builds and tests in copies of the project. They are siblings of the current copy, which is
+ * never mutated.
+ */
 
 import { spawn } from 'node:child_process'
 import { readdirSync } from 'node:fs'
@@ -6,21 +9,23 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { killAll, withEnvironment } from '../harness/processes.js'
 
-/** main.mjs has made them, with numbers for names. */
+/** main.mjs creates the copies, in folders with numeric names. */
 const copies = readdirSync('..')
   .filter((name) => /^\d+$/.test(name))
   .map((name) => resolve('..', name))
 
-/** A test that says nothing for so many milliseconds hangs. */
+/** A test that prints nothing for this long counts as hung. */
 const silence = 90_000
 
-/** Some tests of a file, by their titles and those of their subtests; without titles, all. */
+/**
+ * Selects tests of a file by their titles, one list per nesting level. An empty list selects all.
+ */
 export interface Tests {
   readonly file: string
   readonly titles: readonly (readonly string[])[]
 }
 
-/** Does something with each, in whichever copy is free. */
+/** Calls `work` for each item, in whichever copy is free. */
 export async function inCopies<T>(
   all: readonly T[],
   work: (each: T, copy: string) => Promise<void>,
@@ -38,14 +43,17 @@ export function inEveryCopy(work: (copy: string) => Promise<void>): Promise<void
 
 let runs = 0
 
-/** Gives what went wrong first: a failed assertion, or the end of the program. With `hear`, it goes on after that. */
+/**
+ * Runs a command and returns its first failure: a failed assertion, a hang or a non-zero exit. It
+ * is killed at the first failed assertion, unless `onLine` is given.
+ */
 function failureOf(
   copy: string,
   [command = '', ...args]: readonly string[],
   more: NodeJS.ProcessEnv = {},
   hear?: (line: string) => void,
 ): Promise<string | undefined> {
-  // Tests give their servers no other variable of ours.
+  // Mark the processes through PATH, the only variable that tests pass on to their servers.
   const mark = `:/nowhere/${process.pid}/${++runs}/`
   const env = { ...process.env, ...more, PATH: process.env.PATH + mark, TAP_TIMEOUT: '1200' }
   const child = spawn(command, args, { cwd: copy, env, stdio: ['ignore', 'pipe', 'ignore'] })
@@ -71,7 +79,7 @@ function failureOf(
   })
 }
 
-/** Builds all but the types. */
+/** Builds a copy without type checking, and returns the failure, if any. */
 export async function failureOfBuild(copy: string): Promise<string | undefined> {
   return (
     (await failureOf(copy, [process.execPath, 'src/build.mjs'])) ??
@@ -85,7 +93,7 @@ export async function failureOfTests(
   hear?: (line: string) => void,
 ): Promise<string | undefined> {
   const { compile, commandFor } = await import(join(copy, 'test/compile.mjs'))
-  // TAP puts a backslash before some signs. A dot stands for each of them.
+  // TAP escapes some characters with a backslash, so match each special character with a dot.
   const pattern = (title: string) => title.replace(/\\[\\#]|[^\w ]/g, '.')
   const levels = titles.map((level) => `/^(${level.map(pattern).join('|')})$/`)
   const env = { ONE_BY_ONE: '1', ...(levels.length > 0 && { TAP_GREP: levels.join('\n') }) }

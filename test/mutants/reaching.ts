@@ -1,4 +1,7 @@
-/** Finds out which tests come to where a break would make a difference: all run once, with probes in place of the breaks. */
+/**
+ * Finds the tests that reach each mutation, by running all tests once with probes in place of the
+ * mutations.
+ */
 
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,19 +9,24 @@ import { probed } from './breaks.js'
 import type { Chosen } from './choose.js'
 import { failureOfBuild, failureOfTests, inCopies, inEveryCopy, type Tests } from './copies.js'
 
-/** They read the source as text, need the history or other hosts, test what is not broken here, or take minutes. */
+/**
+ * Excluded tests: they read the source as text, need git history or other hosts, test code that is
+ * not mutated, or take minutes.
+ */
 const others =
   /^test\/(architecture|docs|mutants|package|compare|outside|tools|release\/(?!testament)|explore\/further|conformance\/corpus)/
-/** It takes longest, so it begins first. */
+/** The slowest file, which is started first. */
 const longest = 'test/faults/quick.test.ts'
-/** Milliseconds: a shorter file is run whole, and of a longer test only some subtests. */
+/**
+ * A file faster than `shortFileMs` is run whole. Of a test slower than `longTestMs`, only the
+ * relevant subtests are run.
+ */
 const short = 3_000
 const long = 30_000
-/** How much earlier than its line says a test may have begun, in milliseconds. */
+/** How much earlier a test may have started than its TAP line suggests. */
 const slack = 50
 
 export interface Reaching extends Tests {
-  /** Milliseconds. */
   readonly takes: number
 }
 
@@ -29,7 +37,7 @@ interface Ran {
   readonly subtests: readonly Ran[]
 }
 
-/** For the file of each break, the tests that reach it. */
+/** Maps the file of each mutation to the tests that reach it. */
 export async function findReaching(chosen: readonly Chosen[]): Promise<Map<string, Reaching[]>> {
   const found = new Map(chosen.map(({ file }) => [file, [] as Reaching[]]))
   const write = (textOf: (source: string, each: Chosen, copy: string) => string) =>
@@ -52,11 +60,11 @@ export async function findReaching(chosen: readonly Chosen[]): Promise<Map<strin
   return found
 }
 
-/** When each test of a file ran, and when each probe told. */
+/** Runs a test file, and returns when each test ran and when each probe fired. */
 async function runProbed(file: string, copy: string) {
   const path = `${copy}.notes`
   writeFileSync(path, '')
-  // Kids may run as somebody else.
+  // Kids may run as a different user.
   chmodSync(path, 0o666)
   const tests: Ran[] = []
   let subtests: Ran[] = []

@@ -1,4 +1,4 @@
-/** Tries each break on the tests that reach it. Started by main.mjs. */
+/** Runs each mutant against the tests that reach it. Started by main.mjs. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,17 +9,23 @@ import { choose } from './choose.js'
 import { failureOfBuild, failureOfTests, inCopies } from './copies.js'
 import { findReaching, type Reaching } from './reaching.js'
 
-/** Milliseconds: what the start of a test costs, and how long all tests of a break may take. Every test reaches some. */
+/**
+ * The cost of starting a test file. `budgetMs` caps the test time per mutant, because some are
+ * reached by every test.
+ */
 const start = 2_000
 const most = 240_000
 
-/** What a path is about, without the words that many have. */
+/** The words in a path, without those that most paths share. */
 function wordsOf(file: string): string[] {
   const general = ['features', 'kid', 'kids', 'parent', 'process', 'system', 'test', 'ts']
   return file.split(/\W+/).filter((word) => !general.includes(word))
 }
 
-/** Which test notices that a file is broken, and how. Short tests come first, and those that are named like it. */
+/**
+ * Returns the first test that detects a mutant, and its failure. Tries fast tests first, and those
+ * with a name like the mutated file's.
+ */
 async function noticed(copy: string, file: string, reaching: readonly Reaching[]) {
   const alike = (test: string) => wordsOf(test).filter((word) => wordsOf(file).includes(word))
   const cost = (each: Reaching) => (start + each.takes) / (1 + 10 * alike(each.file).length)
@@ -31,7 +37,7 @@ async function noticed(copy: string, file: string, reaching: readonly Reaching[]
     spent += start + tests.takes
     const failure = await failureOfTests(copy, tests)
     if (failure === undefined) continue
-    // Tests that fail without any break, for example because the machine is busy, notice nothing.
+    // A test that also fails without the mutation, for example on a busy machine, does not count.
     const isSound = (await failureOfTests(process.cwd(), tests)) === undefined
     if (isSound) return `${tests.file}: ${failure}`
   }
