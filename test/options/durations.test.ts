@@ -1,11 +1,11 @@
-/** Durations: what is read, what is refused and in which words. */
+/** Tests parsing and formatting durations, and the error messages. */
 
 import t from 'tap'
 import { formatDuration, MAX_DURATION, parseDuration } from '../../src/options/durations.js'
 import fc from '../fast-check.js'
 import { refusal } from './refusal.js'
 
-t.test('a duration is read in each unit', async (t) => {
+t.test('parseDuration: accepts every unit and common spelling', async (t) => {
   for (const [text, ms] of [
     ['500ms', 500],
     ['5s', 5_000],
@@ -15,7 +15,7 @@ t.test('a duration is read in each unit', async (t) => {
     ['007s', 7_000],
     ['576h', MAX_DURATION],
     [`${MAX_DURATION}ms`, MAX_DURATION],
-    // As people, systemd and other servers write them.
+    // The spellings of people, systemd and other servers.
     ['1d', 86_400_000],
     ['1m30s', 90_000],
     ['1h 30m', 5_400_000],
@@ -29,7 +29,7 @@ t.test('a duration is read in each unit', async (t) => {
   }
 })
 
-t.test('what is no duration is refused', async (t) => {
+t.test('parseDuration: rejects invalid strings', async (t) => {
   for (const text of ['', '-5s', '+5s', 's', '1e3s', 'never', '5x', '5s x', '1.s', '.5s']) {
     t.equal(
       refusal(() => parseDuration(text)),
@@ -39,7 +39,7 @@ t.test('what is no duration is refused', async (t) => {
   }
 })
 
-t.test('a duration is written in the largest unit that holds it exactly', async (t) => {
+t.test('formatDuration: uses the largest unit that is exact', async (t) => {
   t.equal(formatDuration(5), '5ms')
   t.equal(formatDuration(1_500), '1500ms')
   t.equal(formatDuration(30_000), '30s')
@@ -48,7 +48,7 @@ t.test('a duration is written in the largest unit that holds it exactly', async 
   t.equal(formatDuration(0), '0ms')
 })
 
-t.test('what is written is read back the same', async () => {
+t.test('formatDuration: round-trips through parseDuration', async () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: MAX_DURATION }),

@@ -1,4 +1,7 @@
-/** What belongs to a feature that was left out, so that tests of options go on without it. */
+/**
+ * Detects features that were removed from this checkout, so that option tests can skip their
+ * options.
+ */
 
 import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -7,26 +10,26 @@ import { isOption } from '../../src/options/registry.js'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const page = readFileSync(`${root}docs/options.md`, 'utf8')
 
-/** Whether every feature is there that the design names. */
+/** Whether every feature that design.md lists is present. */
 export const isWhole = [
   ...readFileSync(`${root}docs/dev/design.md`, 'utf8').matchAll(/^\| `([\w-]+)\/in-/gm),
 ].every(([, name]) => existsSync(`${root}src/features/${name}`))
 
-/** The manual has all options. */
+/** The options that the manual lists but that are not registered. */
 const lacking = new Set(
   [...page.matchAll(/^\| `(\w+)[:`]/gm)].flatMap(([, name = '']) => (isOption(name) ? [] : [name])),
 )
 
-/** Whether these options need a feature that is not there. */
+/** Whether these options need a missing feature. */
 export function needsMore(given: object): boolean {
   const isEncrypted = lacking.has('tlsCert') && JSON.stringify(given).includes('?tls')
   return isEncrypted || Object.keys(given).some((name) => lacking.has(name))
 }
 
-/** Options of features that the kernel heeds too. */
+/** Feature options that the base server has even without their features. */
 const heeded = ['blocking', 'waitReady', 'proxyProtocol']
 
-/** The same options without those of such features. */
+/** Removes the options of missing features. */
 export function withoutLacking<Given extends object>(given: Given): Partial<Given> {
   const isThere = (name: string) => heeded.includes(name) || !lacking.has(name)
   const there = Object.entries(given).filter(([name]) => isThere(name))

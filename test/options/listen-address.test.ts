@@ -1,4 +1,4 @@
-/** Addresses to listen on: what is read, what is refused and in which words. */
+/** Tests parsing listen addresses, and the error messages. */
 
 import t from 'tap'
 import { UsageError } from '../../src/errors.js'
@@ -9,7 +9,7 @@ import { refusal } from './refusal.js'
 const tcp = (name: string, host: string, port: number) => ({ kind: 'tcp', name, host, port })
 
 t.test(
-  'an address is read in each form, and named by its full form unless it has a name',
+  'parseListenAddress: accepts every form, and uses the full address as the default name',
   async (t) => {
     for (const [text, address] of [
       ['8000', { kind: 'loopback', name: '8000', port: 8000 }],
@@ -73,7 +73,7 @@ t.test(
 
 const form = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 
-/** What an address must do, and those that do not. */
+/** Each requirement in an error message, with the addresses that violate it. */
 const bad: Readonly<Record<string, readonly string[]>> = {
   [form]: [
     ...['', 'foo', '[::]:80?ipv6only=0', '[::1]:80?ipv6only=1', '0.0.0.0:443&tls'],
@@ -110,7 +110,7 @@ const bad: Readonly<Record<string, readonly string[]>> = {
 }
 
 t.test(
-  'a bad address is refused in a sentence that quotes it and says what was expected',
+  'parseListenAddress: the error quotes an invalid address and states what was expected',
   async (t) => {
     for (const [must, texts] of Object.entries(bad)) {
       for (const text of texts) {
@@ -125,11 +125,11 @@ t.test(
   },
 )
 
-t.test('an abstract name of a Unix socket is shown with @ for each zero byte', async (t) => {
+t.test('formatListenAddress: shows each NUL of an abstract Unix name as @', async (t) => {
   t.equal(formatListenAddress({ kind: 'unix', name: '', path: '\0a\0b' }), 'unix:@a@b')
 })
 
-t.test('whatever the text, it is read or refused with a usage error', async () => {
+t.test('parseListenAddress: any string is either parsed or rejected with UsageError', async () => {
   const piece = fc.constantFrom(
     'unix:',
     'fd:',
@@ -156,7 +156,7 @@ t.test('whatever the text, it is read or refused with a usage error', async () =
       (text) => {
         try {
           const address = parseListenAddress(text)
-          // Its full form means the same.
+          // The formatted address must parse to the same address.
           const again = parseListenAddress(formatListenAddress(address))
           return formatListenAddress(again) === formatListenAddress(address)
         } catch (error) {

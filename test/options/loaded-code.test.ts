@@ -1,9 +1,12 @@
-/** What NODE_OPTIONS loads is taken out of them for the parent, and the rest stays as it was written. */
+/**
+ * Tests that preloads are removed from the parent's NODE_OPTIONS, and that the rest stays
+ * unchanged.
+ */
 
 import { test } from 'tap'
 import { partOfParent } from '../../src/cli/loaded-code.js'
 
-test('only what loads code or opens a debugger is taken out', async (t) => {
+test('NODE_OPTIONS of the parent: only flags that load code or open a debugger are removed', async (t) => {
   for (const [given, own] of [
     ['--require ./tracer.js', ''],
     [

@@ -1,9 +1,9 @@
-/** How flags of Node.js are read, and which are not for kids; run with the other tests. */
+/** Tests parsing Node.js flags, and which of them kids cannot use. */
 
 import t from 'tap'
 import { readFlags, whyUnfit } from '../../src/options/node-flags.js'
 
-t.test('a flag has its value after a =, or as the next word', async (t) => {
+t.test('Node.js flags: a value follows an = or is the next argument', async (t) => {
   t.strictSame(
     readFlags([
       '--import',
@@ -33,7 +33,7 @@ t.test('a flag has its value after a =, or as the next word', async (t) => {
   t.strictSame(readFlags([]), [])
 })
 
-t.test('what has Node.js run no kid, or all kids want one port, is not for kids', async (t) => {
+t.test('Node.js flags: those that run no kid or share one port are unsupported', async (t) => {
   const fit = (word: string) => readFlags([word]).every((flag) => whyUnfit(flag) === undefined)
   for (const word of [
     ...['--inspect', '--inspect=9229', '--inspect-brk', '--inspect_brk', '--inspect-port=1'],

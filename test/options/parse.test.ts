@@ -1,4 +1,4 @@
-/** Options: defaults, limits, contradictions, and the words of each refusal. */
+/** Tests the options: defaults, limits, conflicts and the exact error messages. */
 
 import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
@@ -23,7 +23,7 @@ const cores = availableParallelism()
 
 const refused = (input: unknown) => refusal(() => parseOptions(input as PreforkerOptions))
 
-/** For a handler of plain connections, where the manual has words or several defaults. */
+/** The defaults for a plain TCP handler, where the manual gives a description or several values. */
 const inWords: Partial<Options> = {
   serves: { kind: 'handler', path: resolve('h.js'), protocol: 'tcp' },
   ...{ startKids: Math.min(cores, 4), maxSpare: 4, maxKids: Math.max(16, 2 * cores), fixed: false },
@@ -44,19 +44,19 @@ const unset: readonly OptionName[] = [
   ...(['group', 'name', 'kidShutdown', 'umask', 'chdir', 'pidFile', 'logFile', 'control'] as const),
 ]
 
-t.test('the defaults are those of the manual', async (t) => {
+t.test('parseOptions: the defaults match the manual', async (t) => {
   const options: Record<string, unknown> = { ...parseOptions({ handler: 'h.js' }) }
   const ofManual = optionNames.filter((name) => name in options && !(name in inWords))
   const wanted = ofManual.map((name) => {
     const text = unset.includes(name) ? '' : defaultText(name)
     return [name, text === '' ? undefined : rowOf(name).kind.read(text, name)]
   })
-  // The server has these also if their features are left out.
+  // The server has these options even without their features.
   const always = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' }
   t.strictSame(options, withoutLacking({ ...always, ...Object.fromEntries(wanted), ...inWords }))
 })
 
-t.test('given values are taken over', async (t) => {
+t.test('parseOptions: accepts and normalizes valid values', async (t) => {
   const asTheyAre: PreforkerOptions[] = [
     { maxConnections: 1_000_000_000 },
     { maxConnectionsJitter: 0 },
@@ -161,17 +161,23 @@ t.test('given values are taken over', async (t) => {
   }
 })
 
-t.test('several listeners are read, port 0 as often as wanted under different names', async (t) => {
-  const { listen } = parseOptions({ handler: 'h', listen: [80, 'a=0', 'b=0', 'unix:/x?mode=0600'] })
-  t.strictSame(listen, [
-    { kind: 'loopback', name: '80', port: 80 },
-    { kind: 'loopback', name: 'a', port: 0 },
-    { kind: 'loopback', name: 'b', port: 0 },
-    { kind: 'unix', name: 'unix:/x', path: '/x', mode: 0o600 },
-  ])
-})
+t.test(
+  'parseOptions: accepts several listeners, and port 0 repeatedly under different names',
+  async (t) => {
+    const { listen } = parseOptions({
+      handler: 'h',
+      listen: [80, 'a=0', 'b=0', 'unix:/x?mode=0600'],
+    })
+    t.strictSame(listen, [
+      { kind: 'loopback', name: '80', port: 80 },
+      { kind: 'loopback', name: 'a', port: 0 },
+      { kind: 'loopback', name: 'b', port: 0 },
+      { kind: 'unix', name: 'unix:/x', path: '/x', mode: 0o600 },
+    ])
+  },
+)
 
-t.test('the result is frozen to its depths, and what was passed in is not', async (t) => {
+t.test('parseOptions: deep-freezes the result, but not its input', async (t) => {
   const log = pino({ level: 'silent' })
   const input = { kid: ['../kid'], listen: ['8000'], env: { A: '1' }, log }
   const options = parseOptions(input)
@@ -190,7 +196,7 @@ const aKid = 'a command line, or a list of a program and its arguments'
 const anAddress = '8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 const aVariable = 'must be a valid environment variable, without = in its name and without NUL'
 
-/** What an option must be, and values that are not so. The refusal quotes them. */
+/** Each option, what its error says it must be, and invalid values, which the error quotes. */
 const mustBe: readonly (readonly [option: string, expected: string, ...bad: unknown[]])[] = [
   [
     'handler',
@@ -250,103 +256,109 @@ const mustBe: readonly (readonly [option: string, expected: string, ...bad: unkn
   ],
 ]
 
-/** Refuses one option, beside a handler unless it says itself what serves. */
+/** Asserts the error for one option. Adds a handler unless the input sets `kid`. */
 function isRefused(t: Test, input: object, sentence: string): void {
   if (needsMore(input)) return
   t.equal(refused('kid' in input ? input : { handler: 'h.js', ...input }), sentence)
 }
 
-t.test('a bad value is refused in a sentence naming option, expectation and value', async (t) => {
-  for (const [option, expected, ...values] of mustBe) {
-    for (const value of values) {
-      const quoted = typeof value === 'number' ? value : JSON.stringify(value)
-      isRefused(t, { [option]: value }, `${option} must be ${expected}, not ${quoted}`)
+t.test(
+  'parseOptions: the error for an invalid value names the option, the expectation and the value',
+  async (t) => {
+    for (const [option, expected, ...values] of mustBe) {
+      for (const value of values) {
+        const quoted = typeof value === 'number' ? value : JSON.stringify(value)
+        isRefused(t, { [option]: value }, `${option} must be ${expected}, not ${quoted}`)
+      }
     }
-  }
-  for (const [nodeArgs, word, why] of [
-    [
-      ['--inspect=9229'],
-      0,
-      'all kids would use the same port; use inspectKids to give each its own',
-    ],
-    [
-      ['--enable-source-maps', '--watch-path', './src'],
-      1,
-      'use the watch option of preforkd instead',
-    ],
-    [['-e', '1'], 0, 'with this flag, Node.js would not run the kid'],
-    [['main.js'], 0, 'it is not a flag, so Node.js would run it instead of the kid'],
-    [['--import ./a.mjs'], 0, 'pass the value as a separate item, or after ='],
-  ] as const) {
-    const sentence = `nodeArgs must contain Node.js flags for kids, not "${nodeArgs[word]}": ${why}`
-    isRefused(t, { nodeArgs }, sentence)
-  }
-  const networks = 'must contain only addresses, networks such as 10.0.0.0/8, loopback or unix'
-  for (const [trustedProxies, bad] of [
-    ['10.0.0.0/8, 10.0.0.0/33', '10.0.0.0/33'],
-    [['localhost'], 'localhost'],
-    ['', ''],
-  ]) {
-    const input = { proxyProtocol: 'required', trustedProxies }
-    isRefused(t, input, `trustedProxies ${networks}, not "${bad}"`)
-  }
-  t.equal(refused(null), 'options must be an object, not null')
-  t.equal(refused('h.js'), 'options must be an object, not "h.js"')
-  for (const [input, sentence] of [
-    [{ kid: [] }, `kid must be ${aKid}, not an empty list`],
-    [{ kid: ['a', 1] }, `kid must be ${aKid}, not a list`],
-    [{ listen: [] }, 'listen must be an address or a list of addresses, not an empty list'],
-    [{ listen: ['8000', 'x'] }, `listen must be ${anAddress}, not "x"`],
-    [{ maxRss: '300' }, `maxRss must be ${aSize}, not "300": add a unit, 300MB or 300MiB`],
-    [{ overload: () => {} }, 'overload must be graceful or abrupt, not a function'],
-    [{ acceptTimeout: '5' }, `acceptTimeout must be ${aDuration}, not "5": add a unit, 5s or 5ms`],
-    [
-      { acceptTimeout: {} },
-      `acceptTimeout must be ${aDuration}, or a number of milliseconds, not an object`,
-    ],
-    [
-      { firstByteTimeout: [] },
-      `firstByteTimeout must be ${aDuration}, or off, or a number of milliseconds, not an empty list`,
-    ],
-    [{ overloadReply: '' }, 'overloadReply must be from 1 to 4096 bytes long, not 0'],
-    [
-      { overloadReply: 'ü'.repeat(2_049) },
-      'overloadReply must be from 1 to 4096 bytes long, not 4098',
-    ],
-    [{ nodeArgs: [5] }, 'nodeArgs.0 must be a Node.js flag or its value, not 5'],
-    [{ nodeArgs: ['--a', ''] }, 'nodeArgs.1 must be a Node.js flag or its value, not ""'],
-    [
-      { inspectKids: 65_533, kids: 4 },
-      'inspectKids (from port 65533) must leave a port for each of 4 kids: 65535 is the last',
-    ],
-    [{ log: {} }, 'log must be a pino logger, not an object'],
-    [{ env: [] }, 'env must be an object with string values, not an empty list'],
-    [{ env: { A: 1 } }, 'env.A must be text, not 1'],
-    [{ env: { 'A=': '' } }, `env.A= ${aVariable}`],
-    [{ env: { A: '\0' } }, `env.A ${aVariable}`],
-    [{ handlr: 'h.js' }, 'unknown option "handlr", did you mean handler?'],
-    [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
-    [{ workers: 1 }, 'unknown option "workers"'],
-  ] as const) {
-    isRefused(t, input, sentence)
-  }
-  for (const name of ['PREFORKD_KID', 'LISTEN_FDS']) {
-    const sentence = `env.${name} is reserved: preforkd sets it for each kid`
-    isRefused(t, { env: { [name]: '1' } }, sentence)
-  }
-})
+    for (const [nodeArgs, word, why] of [
+      [
+        ['--inspect=9229'],
+        0,
+        'all kids would use the same port; use inspectKids to give each its own',
+      ],
+      [
+        ['--enable-source-maps', '--watch-path', './src'],
+        1,
+        'use the watch option of preforkd instead',
+      ],
+      [['-e', '1'], 0, 'with this flag, Node.js would not run the kid'],
+      [['main.js'], 0, 'it is not a flag, so Node.js would run it instead of the kid'],
+      [['--import ./a.mjs'], 0, 'pass the value as a separate item, or after ='],
+    ] as const) {
+      const sentence = `nodeArgs must contain Node.js flags for kids, not "${nodeArgs[word]}": ${why}`
+      isRefused(t, { nodeArgs }, sentence)
+    }
+    const networks = 'must contain only addresses, networks such as 10.0.0.0/8, loopback or unix'
+    for (const [trustedProxies, bad] of [
+      ['10.0.0.0/8, 10.0.0.0/33', '10.0.0.0/33'],
+      [['localhost'], 'localhost'],
+      ['', ''],
+    ]) {
+      const input = { proxyProtocol: 'required', trustedProxies }
+      isRefused(t, input, `trustedProxies ${networks}, not "${bad}"`)
+    }
+    t.equal(refused(null), 'options must be an object, not null')
+    t.equal(refused('h.js'), 'options must be an object, not "h.js"')
+    for (const [input, sentence] of [
+      [{ kid: [] }, `kid must be ${aKid}, not an empty list`],
+      [{ kid: ['a', 1] }, `kid must be ${aKid}, not a list`],
+      [{ listen: [] }, 'listen must be an address or a list of addresses, not an empty list'],
+      [{ listen: ['8000', 'x'] }, `listen must be ${anAddress}, not "x"`],
+      [{ maxRss: '300' }, `maxRss must be ${aSize}, not "300": add a unit, 300MB or 300MiB`],
+      [{ overload: () => {} }, 'overload must be graceful or abrupt, not a function'],
+      [
+        { acceptTimeout: '5' },
+        `acceptTimeout must be ${aDuration}, not "5": add a unit, 5s or 5ms`,
+      ],
+      [
+        { acceptTimeout: {} },
+        `acceptTimeout must be ${aDuration}, or a number of milliseconds, not an object`,
+      ],
+      [
+        { firstByteTimeout: [] },
+        `firstByteTimeout must be ${aDuration}, or off, or a number of milliseconds, not an empty list`,
+      ],
+      [{ overloadReply: '' }, 'overloadReply must be from 1 to 4096 bytes long, not 0'],
+      [
+        { overloadReply: 'ü'.repeat(2_049) },
+        'overloadReply must be from 1 to 4096 bytes long, not 4098',
+      ],
+      [{ nodeArgs: [5] }, 'nodeArgs.0 must be a Node.js flag or its value, not 5'],
+      [{ nodeArgs: ['--a', ''] }, 'nodeArgs.1 must be a Node.js flag or its value, not ""'],
+      [
+        { inspectKids: 65_533, kids: 4 },
+        'inspectKids (from port 65533) must leave a port for each of 4 kids: 65535 is the last',
+      ],
+      [{ log: {} }, 'log must be a pino logger, not an object'],
+      [{ env: [] }, 'env must be an object with string values, not an empty list'],
+      [{ env: { A: 1 } }, 'env.A must be text, not 1'],
+      [{ env: { 'A=': '' } }, `env.A= ${aVariable}`],
+      [{ env: { A: '\0' } }, `env.A ${aVariable}`],
+      [{ handlr: 'h.js' }, 'unknown option "handlr", did you mean handler?'],
+      [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
+      [{ workers: 1 }, 'unknown option "workers"'],
+    ] as const) {
+      isRefused(t, input, sentence)
+    }
+    for (const name of ['PREFORKD_KID', 'LISTEN_FDS']) {
+      const sentence = `env.${name} is reserved: preforkd sets it for each kid`
+      isRefused(t, { env: { [name]: '1' } }, sentence)
+    }
+  },
+)
 
-t.test('hooks are taken over as they are, and only functions are any', async (t) => {
+t.test('parseOptions: keeps hooks as they are, and accepts only functions', async (t) => {
   const hooks = Object.fromEntries(hookNames.map((name) => [name, () => {}]))
   t.strictSame(parseOptions({ handler: 'h', ...hooks }).hooks, hooks)
   const { onReady } = hooks
   t.strictSame(parseOptions({ handler: 'h', onReady }).hooks, { onReady })
-  t.notOk(Object.isFrozen(onReady), "the function is still its owner's")
+  t.notOk(Object.isFrozen(onReady), "the caller's function is not frozen")
   for (const name of hookNames)
     t.equal(refused({ handler: 'h', [name]: 1 }), `${name} must be a function, not 1`)
 })
 
-/** Options that cannot go together, as a user gives them: which two, and why. */
+/** Conflicting options, written as `name=value`, and the expected error. */
 const contradictory: Readonly<Record<string, string>> = {
   '': 'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
   'handler=h kid=k':
@@ -434,7 +446,7 @@ const contradictory: Readonly<Record<string, string>> = {
     'listen lists the name "0" twice: put a unique NAME= before each address',
 }
 
-/** Options as they are written there. */
+/** Parses the `name=value` notation of that table. */
 function given(words: string): PreforkerOptions {
   const options: Record<string, string | string[]> = {}
   for (const word of words.split(' ').filter(Boolean)) {
@@ -446,22 +458,28 @@ function given(words: string): PreforkerOptions {
   return options
 }
 
-t.test('contradictory options are refused: which two, and why', async (t) => {
-  for (const [words, sentence] of Object.entries(contradictory)) {
-    const input = given(words)
-    if (!needsMore(input)) t.equal(refused(input), sentence)
-  }
-  const log = pino({ level: 'silent' })
-  t.match(refused({ handler: 'h', log, logFile: '/l' }), /^log and logFile cannot be combined: /)
-  t.match(
-    refused({ handler: 'h', log, logSeverity: 'on' }),
-    /^log and logSeverity "on" cannot be combined/,
-  )
-})
+t.test(
+  'parseOptions: the error for conflicting options names both and gives the reason',
+  async (t) => {
+    for (const [words, sentence] of Object.entries(contradictory)) {
+      const input = given(words)
+      if (!needsMore(input)) t.equal(refused(input), sentence)
+    }
+    const log = pino({ level: 'silent' })
+    t.match(refused({ handler: 'h', log, logFile: '/l' }), /^log and logFile cannot be combined: /)
+    t.match(
+      refused({ handler: 'h', log, logSeverity: 'on' }),
+      /^log and logSeverity "on" cannot be combined/,
+    )
+  },
+)
 
-t.test('one option is checked by itself, called what its user called it', async (t) => {
-  const check = (...args: Parameters<typeof checkOption>) => refusal(() => checkOption(...args))
-  t.equal(check('slots', 0, '--slots'), '--slots must be a whole number from 1 to 10000, not 0')
-  t.equal(check('env', { A: 1 }, 'env in c.js'), 'env.A in c.js must be text, not 1')
-  t.equal(check('slots', 1, '--slots'), 'not refused')
-})
+t.test(
+  "checkOption: validates one option, and uses the user's name for it in the error",
+  async (t) => {
+    const check = (...args: Parameters<typeof checkOption>) => refusal(() => checkOption(...args))
+    t.equal(check('slots', 0, '--slots'), '--slots must be a whole number from 1 to 10000, not 0')
+    t.equal(check('env', { A: 1 }, 'env in c.js'), 'env.A in c.js must be text, not 1')
+    t.equal(check('slots', 1, '--slots'), 'not refused')
+  },
+)

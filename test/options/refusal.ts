@@ -1,4 +1,4 @@
-/** The sentence with which something is refused, to be compared in full. */
+/** Returns the message of the UsageError that a function throws, for exact comparison. */
 
 import { UsageError } from '../../src/errors.js'
 

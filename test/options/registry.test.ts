@@ -1,4 +1,7 @@
-/** The registry of options: rows name what there is, are read by whom they say, and editors show them. */
+/**
+ * Tests the option registry: rows refer to real options, list their real readers, and appear in
+ * editors.
+ */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,7 +23,7 @@ import { isWhole } from './left-out.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
-/** Where the readers of options are. */
+/** The source folders of each reader. */
 const rooms: Readonly<Record<Reader, readonly string[]>> = {
   parent: ['parent', 'system', 'features'],
   core: ['core'],
@@ -28,7 +31,7 @@ const rooms: Readonly<Record<Reader, readonly string[]>> = {
   command: ['features/service', 'features/watch', 'cli'],
 }
 
-/** Options that are read by another name: in `serves`, in the size of the pool, as an event, or by what follows from them. */
+/** Options that are read under another name: through `serves`, the pool size or `hooks`. */
 const readAs: Partial<Record<OptionName, string>> = {
   ...{ handler: 'serves', program: 'serves', kid: 'serves', server: 'serves', protocol: 'serves' },
   ...{ app: 'serves', appArgs: 'serves' },
@@ -38,7 +41,7 @@ const readAs: Partial<Record<OptionName, string>> = {
   ),
 }
 
-/** The code of some folders, without comments and texts. */
+/** The source code of some folders, without comments and string literals. */
 function codeOf(folders: readonly string[]): string {
   const files = folders.flatMap((folder) =>
     readdirSync(join(root, 'src', folder), { recursive: true, encoding: 'utf8' })
@@ -48,31 +51,39 @@ function codeOf(folders: readonly string[]): string {
   return files.join('\n').replaceAll(/\/\*[\s\S]*?\*\/|^ *\/\/.*$|'[^'\n]*'/gm, '')
 }
 
-// Some options of the kernel are read by features alone.
-t.test('each option is read by whom its row says', { skip: !isWhole }, async (t) => {
-  for (const [reader, folders] of Object.entries(rooms)) {
-    const code = codeOf(folders)
-    for (const name of optionNames) {
-      if (!rowOf(name).readers.some((each) => each === reader)) continue
-      t.match(code, new RegExp(`\\b${readAs[name] ?? name}\\b`), `${reader} reads ${name}`)
+// Some options of the base server are read only by features.
+t.test(
+  'option registry: each option is used by the readers that its row lists',
+  { skip: !isWhole },
+  async (t) => {
+    for (const [reader, folders] of Object.entries(rooms)) {
+      const code = codeOf(folders)
+      for (const name of optionNames) {
+        if (!rowOf(name).readers.some((each) => each === reader)) continue
+        t.match(code, new RegExp(`\\b${readAs[name] ?? name}\\b`), `${reader} reads ${name}`)
+      }
     }
-  }
-  for (const name of optionNames) t.ok(rowOf(name).readers.length > 0, `${name} is read`)
-})
+    for (const name of optionNames) t.ok(rowOf(name).readers.length > 0, `${name} is read`)
+  },
+)
 
-t.test('options that a row names exist', { skip: !isWhole }, async (t) => {
-  for (const name of optionNames) {
-    const { excludes = [], excludedBy = [], needs, shorterThan } = rowOf(name)
-    const others = [
-      ...[...excludes, ...excludedBy].flatMap(({ options }) => options),
-      ...Object.keys(needs?.options ?? {}),
-      ...(shorterThan === undefined ? [] : [shorterThan.option]),
-    ]
-    for (const other of others) t.ok(isOption(other) && other !== name, `${name} names ${other}`)
-  }
-})
+t.test(
+  'option registry: every option that a row refers to exists',
+  { skip: !isWhole },
+  async (t) => {
+    for (const name of optionNames) {
+      const { excludes = [], excludedBy = [], needs, shorterThan } = rowOf(name)
+      const others = [
+        ...[...excludes, ...excludedBy].flatMap(({ options }) => options),
+        ...Object.keys(needs?.options ?? {}),
+        ...(shorterThan === undefined ? [] : [shorterThan.option]),
+      ]
+      for (const other of others) t.ok(isOption(other) && other !== name, `${name} names ${other}`)
+    }
+  },
+)
 
-t.test('each default is good, and each meaning a sentence', async (t) => {
+t.test('option registry: each default is valid, and each help text is a sentence', async (t) => {
   for (const name of optionNames) {
     const { kind, default: standard, plainDefault, meaning } = rowOf(name)
     t.match(meaning, /^[A-Z][^\n]*\.$/, name)
@@ -82,43 +93,49 @@ t.test('each default is good, and each meaning a sentence', async (t) => {
   }
 })
 
-t.test('editors show the meaning and the default of each option', async (t) => {
-  const file = join(root, 'dist/index.d.ts')
-  const program = ts.createProgram([file], {
-    module: ts.ModuleKind.NodeNext,
-    skipLibCheck: true,
-    strict: true,
-  })
-  const checker = program.getTypeChecker()
-  const exported = checker.getExportsOfModule(
-    checker.getSymbolAtLocation(program.getSourceFile(file) as ts.SourceFile) as ts.Symbol,
-  )
-  const options = exported.find(({ name }) => name === 'PreforkerOptions') as ts.Symbol
-  const type = checker.getDeclaredTypeOfSymbol(checker.getAliasedSymbol(options))
-  const shown = new Map(type.getProperties().map((each) => [each.name, each]))
-  t.strictSame([...shown.keys()].sort(), [...optionNames].sort())
-  for (const name of optionNames) {
-    const symbol = shown.get(name)
-    const text = ts.displayPartsToString(symbol?.getDocumentationComment(checker))
-    t.equal(text, rowOf(name).meaning, name)
-    if (!textNames.includes(name)) continue
-    const tag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
-    t.equal(ts.displayPartsToString(tag?.text), defaultText(name), `${name} by default`)
-  }
-})
+t.test(
+  "option registry: the type declarations have each option's help text and default",
+  async (t) => {
+    const file = join(root, 'dist/index.d.ts')
+    const program = ts.createProgram([file], {
+      module: ts.ModuleKind.NodeNext,
+      skipLibCheck: true,
+      strict: true,
+    })
+    const checker = program.getTypeChecker()
+    const exported = checker.getExportsOfModule(
+      checker.getSymbolAtLocation(program.getSourceFile(file) as ts.SourceFile) as ts.Symbol,
+    )
+    const options = exported.find(({ name }) => name === 'PreforkerOptions') as ts.Symbol
+    const type = checker.getDeclaredTypeOfSymbol(checker.getAliasedSymbol(options))
+    const shown = new Map(type.getProperties().map((each) => [each.name, each]))
+    t.strictSame([...shown.keys()].sort(), [...optionNames].sort())
+    for (const name of optionNames) {
+      const symbol = shown.get(name)
+      const text = ts.displayPartsToString(symbol?.getDocumentationComment(checker))
+      t.equal(text, rowOf(name).meaning, name)
+      if (!textNames.includes(name)) continue
+      const tag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
+      t.equal(ts.displayPartsToString(tag?.text), defaultText(name), `${name} by default`)
+    }
+  },
+)
 
-t.test('what a reload cannot change is found, with both values', async (t) => {
-  const before = parseOptions({ handler: 'h.js' })
-  const after = parseOptions({ handler: 'i.js', scheduling: 'normal', name: 'n', slots: 2 })
-  t.strictSame(unchangeable('restart', before, after), [
-    { name: 'scheduling', from: 'batch', to: 'normal' },
-  ])
-  t.strictSame(unchangeable('upgrade', before, after), [
-    { name: 'name', from: '"none"', to: '"n"' },
-  ])
-})
+t.test(
+  'option registry: finds the changes that a reload cannot apply, with both values',
+  async (t) => {
+    const before = parseOptions({ handler: 'h.js' })
+    const after = parseOptions({ handler: 'i.js', scheduling: 'normal', name: 'n', slots: 2 })
+    t.strictSame(unchangeable('restart', before, after), [
+      { name: 'scheduling', from: 'batch', to: 'normal' },
+    ])
+    t.strictSame(unchangeable('upgrade', before, after), [
+      { name: 'name', from: '"none"', to: '"n"' },
+    ])
+  },
+)
 
-t.test('a path is written in quotes, and a word that stands for none is not', async (t) => {
+t.test('option registry: a path is formatted in quotes, and a keyword is not', async (t) => {
   for (const name of optionNames) {
     const { kind, makes } = rowOf(name)
     if (makes !== 'file') continue

@@ -1,9 +1,9 @@
-/** Sizes of memory: the units, and how a size is written. What is refused is in parse.test.ts. */
+/** Tests parsing and formatting memory sizes. The errors are tested in parse.test.ts. */
 
 import t from 'tap'
 import { formatSize, MAX_SIZE, parseSize } from '../../src/options/sizes.js'
 
-t.test('a size has a decimal or a binary unit', async (t) => {
+t.test('parseSize: accepts decimal and binary units', async (t) => {
   for (const [text, size] of [
     ['0B', 0],
     ['12B', 12],
@@ -16,7 +16,7 @@ t.test('a size has a decimal or a binary unit', async (t) => {
     ['1GiB', 1_073_741_824],
     ['1TiB', 2 ** 40],
     ['1000TB', MAX_SIZE],
-    // As Docker, systemd and people write them.
+    // The spellings of Docker, systemd and people.
     ['300M', 314_572_800],
     ['1g', 1_073_741_824],
     ['1.5GB', 1_500_000_000],
@@ -27,7 +27,7 @@ t.test('a size has a decimal or a binary unit', async (t) => {
   }
 })
 
-t.test('a size is written with the largest unit that holds it exactly', async (t) => {
+t.test('formatSize: uses the largest unit that is exact', async (t) => {
   for (const text of ['0B', '999B', '1kB', '1KiB', '300MB', '5MiB', '1GB', '1GiB', '3TB', '1TiB'])
     t.equal(formatSize(parseSize(text)), text)
 })

@@ -1,4 +1,4 @@
-/** Whose PROXY headers are believed: entries good and bad, and peers of every family against them. */
+/** Tests `trustedProxies`: valid and invalid entries, and matching IPv4, IPv6 and Unix peers. */
 
 import type { Socket } from 'node:net'
 import t from 'tap'
@@ -9,7 +9,7 @@ function trusts(entries: string[], remoteAddress: string | undefined, localAddre
   return isTrusted(parseTrusted(entries), { remoteAddress, localAddress } as Socket)
 }
 
-t.test('addresses and networks match what they name and nothing else', async (t) => {
+t.test('trustedProxies: addresses and networks match exactly what they name', async (t) => {
   for (const [entry, yes, no] of [
     ['10.1.2.3', ['10.1.2.3', '::ffff:10.1.2.3'], ['10.1.2.4', '::ffff:10.1.2.4', '::1']],
     [
@@ -35,17 +35,20 @@ t.test('addresses and networks match what they name and nothing else', async (t)
   t.notOk(trusts([], '127.0.0.1'), 'nobody is trusted by nobody')
 })
 
-t.test('peers of Unix sockets are those that have no address at either end', async (t) => {
-  const peer = (trusted: string, localAddress?: string) =>
-    isTrusted(parseTrusted([trusted]), { remoteAddress: undefined, localAddress } as Socket)
-  t.ok(peer('unix'))
-  t.ok(peer('loopback'))
-  t.notOk(peer('127.0.0.1'))
-  t.notOk(peer('0.0.0.0/0'))
-  t.notOk(peer('unix', '127.0.0.1'), 'a TCP connection that its peer has reset')
-})
+t.test(
+  'trustedProxies: a peer counts as a Unix socket if neither end has an address',
+  async (t) => {
+    const peer = (trusted: string, localAddress?: string) =>
+      isTrusted(parseTrusted([trusted]), { remoteAddress: undefined, localAddress } as Socket)
+    t.ok(peer('unix'))
+    t.ok(peer('loopback'))
+    t.notOk(peer('127.0.0.1'))
+    t.notOk(peer('0.0.0.0/0'))
+    t.notOk(peer('unix', '127.0.0.1'), 'a TCP connection that its peer has reset')
+  },
+)
 
-t.test('what is neither is refused in one sentence', async (t) => {
+t.test('trustedProxies: rejects an invalid entry with one sentence', async (t) => {
   for (const entry of [
     ...[
       '',

@@ -1,4 +1,6 @@
-/** Values that cannot even be converted to a string are refused with a usage error by every option. */
+/**
+ * Tests that every option rejects with UsageError even values that cannot be converted to a string.
+ */
 
 import t from 'tap'
 import { checkOption } from '../../src/options/parse.js'
@@ -7,7 +9,7 @@ import { refusal } from './refusal.js'
 
 const values = [Object.create(null), [Object.create(null)], Symbol('x'), [Symbol('x')], 1n, null]
 
-t.test('no option throws a TypeError for a value of the wrong type', async (t) => {
+t.test('options: none throws a TypeError for a value of the wrong type', async (t) => {
   for (const name of optionNames) {
     const check = (value: unknown) => refusal(() => checkOption(name, value, name))
     t.doesNotThrow(() => values.map(check), name)
