@@ -1,17 +1,20 @@
-/** What is served: answers with the number of the request, and notes that it has begun it; loaded by kids and cluster. */
+/**
+ * The app for kids and cluster workers. It records each request's number and echoes it with the
+ * release name.
+ */
 
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 
 const { HOST_FOLDER: folder } = process.env
 const file = `${folder}/release`
-/** What is deployed: its name, and for how many milliseconds a request blocks its process. */
+/** The deployed release: its name, and how many milliseconds each request blocks the process. */
 const { release, blocks = 0 } = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
-/** For how many milliseconds a request takes its time. */
+/** The response delay of each path. */
 const takes = { '/fast': 10, '/slow': 1_000, '/slower': 7_000 }
 
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 
-// Hangs for ever, as a handler with an endless loop does. It leaves the core to others.
+// Hangs forever like an endless loop, but without using a CPU.
 process.on('SIGUSR2', () => Atomics.wait(nobody, 0, 0))
 
 export default function app(request, response) {

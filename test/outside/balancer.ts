@@ -1,4 +1,7 @@
-/** HAProxy or nginx as examples/hosts has them, and what HAProxy says of the hosts. */
+/**
+ * Runs HAProxy or nginx with the configuration from examples/hosts, and queries HAProxy's view of
+ * the hosts.
+ */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { Client, placeOf } from '../clients/tcp.js'
@@ -9,7 +12,10 @@ import { type HostName, startAt } from './network.js'
 
 export type BalancerName = 'haproxy' | 'nginx'
 
-/** What only preforkd has: HAProxy asks node:cluster whether it accepts, and no more. */
+/**
+ * Settings that only preforkd supports. For node:cluster, HAProxy only checks that the port accepts
+ * connections.
+ */
 const onlyPreforkd =
   /^ *option httpchk.*\n| port 9000| weight 100| agent-\S+( \d\w*)?| send-proxy-v2/gm
 const file = '/run/balancer/conf'
@@ -25,7 +31,7 @@ export class Balancer {
     mkdirSync('/run/balancer')
   }
 
-  /** Writes the example, without a host that is not there yet. */
+  /** Writes the example configuration, omitting a host that has not been added yet. */
   configure(absent?: HostName): void {
     const example = this.name === 'haproxy' ? 'haproxy.cfg' : 'nginx.conf'
     let conf = readFileSync(`examples/hosts/${example}`, 'utf8')
@@ -46,15 +52,15 @@ export class Balancer {
     }
   }
 
-  /** Reads the configuration again. */
+  /** Reloads HAProxy's configuration. */
   async reload(): Promise<void> {
     this.#program?.signal('SIGUSR2')
     await this.#program?.prints('Loading success', ++this.#loads)
   }
 
   /**
-   * Tells HAProxy whether to send requests to a host, and waits until those have ended that it shall not have any more. nginx
-   * has to find out by itself.
+   * Sets a host to `ready` or `drain` in HAProxy, and for `drain` waits until it has no requests
+   * left. Does nothing for nginx, which must find out by itself.
    */
   async sends(host: HostName, wanted: boolean): Promise<void> {
     if (this.name === 'nginx') return
@@ -63,7 +69,7 @@ export class Balancer {
     if (!wanted) await this.#shows(host, 'scur', (requests) => requests === '0')
   }
 
-  /** Settles once HAProxy says of a host that it is up, or that it is not. */
+  /** Resolves once HAProxy reports a host as up, or as not up. */
   async finds(host: HostName, up: boolean): Promise<void> {
     await this.#shows(host, 'status', (status) => (status === 'UP') === up)
   }
@@ -78,7 +84,7 @@ export class Balancer {
   }
 }
 
-/** What HAProxy answers to a command. */
+/** Sends a command to HAProxy's runtime API and returns the response. */
 async function ask(command: string): Promise<string> {
   const client = new Client(placeOf('unix:/run/haproxy.sock'), { send: `${command}\n` })
   const { result, text } = await client.outcome

@@ -1,4 +1,7 @@
-/** Clients at a steady rate notice whatever a server does wrong, and only harm explains it. */
+/**
+ * Tests that the fixed-rate clients detect every kind of server error, and that only a deliberate
+ * outage explains one.
+ */
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -9,7 +12,7 @@ import { placeOf } from '../clients/tcp.js'
 import { Clients } from './clients.js'
 import { foundBy } from './ledger.js'
 
-void test('what a server does wrong is counted, and explained only by harm', async (t) => {
+void test('load clients: count every kind of server error, which only a matching outage explains', async (t) => {
   const begun: number[] = []
   const server = createServer((request, response) => {
     const number = Number(request.url?.split('?')[1])
@@ -40,7 +43,11 @@ void test('what a server does wrong is counted, and explained only by harm', asy
   t.strictSame(found.unexplained, unexplained)
   const left = (name: string, begins: number, ends: number) =>
     foundBy(clients, [host], { host: name, from: begins, to: ends }).unexplained
-  t.strictSame(left('one', now() + 1_000, now() + 2_000), unexplained, 'harm at another time')
-  t.strictSame(left('two', from, now()), unexplained, 'harm to another host')
+  t.strictSame(
+    left('one', now() + 1_000, now() + 2_000),
+    unexplained,
+    'an outage at a different time',
+  )
+  t.strictSame(left('two', from, now()), unexplained, 'an outage of a different host')
   t.strictSame(left('one', from, now()), {})
 })

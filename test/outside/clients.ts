@@ -1,49 +1,52 @@
-/** Clients that send requests at a steady rate, whatever becomes of them, and note each in a ledger. */
+/**
+ * Open-loop clients: they send requests at a steady rate regardless of responses, and record each
+ * in a ledger.
+ */
 
 import { type Answer, Connection, now, type Place } from '../clients/http.js'
 import { type Entry, Ledger } from '../clients/ledger.js'
 import { pass, until } from '../harness/processes.js'
 
 export interface Plan {
-  /** Where requests go, in turn. */
+  /** The target addresses, used in rotation. */
   readonly to: readonly Place[]
-  /** Requests a second. With 0 only `ask` sends some. */
+  /** Requests per second. With 0, only explicit `send` calls make requests. */
   readonly rate: number
-  /** The longest that they go on, in seconds. */
+  /** The maximum duration. */
   readonly seconds: number
-  /** Whether they keep their connections. */
+  /** Whether to use keep-alive connections. */
   readonly keeps: boolean
-  /** Of so many requests, one is a POST. */
+  /** Every nth request is a POST. */
   readonly posts?: number
-  /** Which part (0 to 1) of the requests asks for `/slow`, not for `/fast`. */
+  /** The fraction (0 to 1) of requests that go to `/slow` instead of `/fast`. */
   readonly slow?: number
-  /** Whether an answer must begin with the number in the query of its request. */
+  /** Whether each response must start with the number from its request's query string. */
   readonly echoes?: boolean
 }
 
-/** What is known of a request. */
+/** What the ledger records about a request. */
 export interface Told {
   readonly number: number
   readonly path: string
   readonly isPost: boolean
-  /** The host that a balancer has named, if any. */
+  /** The host that the balancer named in X-Served-By, if any. */
   by: string
-  /** The second word of the answer. */
+  /** The release name, which is the second word of the response. */
   release?: string | undefined
-  /** Whether its connection had served another one. */
+  /** Whether the request reused a connection. */
   isKept?: boolean
 }
 
-/** How often they look what is due, in milliseconds. */
+/** How often to check for requests that are due. */
 const beat = 1
-/** In milliseconds. Longer than that of balancers, which then say what has failed. */
+/** Longer than the balancers' timeouts, so that their error responses show what failed. */
 const patience = 60_000
-/** Connections that may be idle at each place. */
+/** The maximum number of idle connections per address. */
 const mostIdle = 32
 
 export class Clients {
   readonly ledger = new Ledger<Told>()
-  /** Where requests go from now on. */
+  /** The current target addresses. */
   places: readonly Place[]
   readonly #plan: Plan
   readonly #idle = new Map<Place, Connection[]>()
@@ -54,7 +57,7 @@ export class Clients {
     this.places = plan.to
     const { rate, seconds, slow = 0 } = plan
     const end = now() + seconds * 1_000
-    // At random, so that not all are sent at the same moment.
+    // Poisson arrivals, so that requests are not synchronized.
     const after = (time: number) => time + (-Math.log(1 - Math.random()) / rate) * 1_000
     let next = after(now())
     this.#timer = setInterval(() => {
@@ -64,7 +67,7 @@ export class Clients {
     }, beat)
   }
 
-  /** Sends a request beside the others. */
+  /** Sends one extra request. */
   ask(path: string, place?: Place): void {
     const number = this.ledger.entries.length + 1
     const to = place ?? (this.places[number % this.places.length] as Place)
@@ -78,7 +81,7 @@ export class Clients {
     const { keeps } = this.#plan
     const idle = this.#idle.get(place) ?? []
     this.#idle.set(place, idle)
-    // Each connection in its turn: none is idle for so long that the other side closes it.
+    // Reuse connections in FIFO order, so that none is idle long enough for the server to close it.
     let connection = idle.shift()
     while (connection?.isKept === false) connection = idle.shift()
     connection ??= new Connection(place)
@@ -103,7 +106,10 @@ export class Clients {
     return isOther ? 'the answer of another request' : undefined
   }
 
-  /** Settles when so many requests that are sent from now on have got an answer of which this is true. */
+  /**
+   * Resolves when `count` requests sent from now on have got a response that satisfies the
+   * predicate.
+   */
   async get(count: number, what: string, isSo: (told: Told) => boolean = () => true) {
     const { entries } = this.ledger
     const from = entries.length
@@ -111,13 +117,13 @@ export class Clients {
     await until(() => entries.slice(from).filter(such).length >= count, `${count} ${what}`, 60_000)
   }
 
-  /** Settles when they have sent for as long as they were told to. */
+  /** Resolves when the planned duration has passed and all responses are in. */
   async finish(): Promise<void> {
     await pass(this.#plan.seconds * 1_000)
     await this.end()
   }
 
-  /** They send nothing more, and get their last answers. */
+  /** Stops sending, and waits for the outstanding responses. */
   async end(): Promise<void> {
     clearInterval(this.#timer)
     const isOpen = () => this.ledger.entries.some(({ became }) => became === undefined)

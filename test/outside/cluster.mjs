@@ -1,4 +1,4 @@
-/** node:cluster as its users have it: HUP replaces its processes one by one, TERM lets them finish. */
+/** A typical node:cluster server: SIGHUP replaces its workers, and SIGTERM drains them. */
 
 import cluster from 'node:cluster'
 import { createServer } from 'node:http'
@@ -18,7 +18,8 @@ if (cluster.isPrimary) {
   })
   process.on('SIGTERM', () => {
     ending = true
-    // Its processes serve for as long as a balancer uses their connections. So whoever stops them kills them in the end.
+    // Workers keep serving while a balancer reuses their connections, so a real deployment has to
+    // kill them eventually.
     setTimeout(() => process.exit(1), 10_000)
     cluster.disconnect(() => process.exit())
   })

@@ -1,4 +1,7 @@
-/** One host: its server, what is deployed there, and what it has begun to serve. */
+/**
+ * One simulated host: its server, its deployed release, and the requests that it has started to
+ * serve.
+ */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { until } from '../harness/processes.js'
@@ -6,7 +9,10 @@ import { command, type Started } from '../harness/started.js'
 import { manifestOf } from './manifests.js'
 import { type HostName, placeOf, startAt } from './network.js'
 
-/** How it is served; `pod`: by what the manifest of examples/kubernetes says. */
+/**
+ * Which server a host runs. `pod` is preforkd with the arguments from the manifest in
+ * examples/kubernetes.
+ */
 export type ServerName = 'preforkd' | 'cluster' | 'pod'
 
 const app = 'test/outside/app.mjs'
@@ -38,7 +44,7 @@ export class Host {
     this.deploy('old')
   }
 
-  /** Puts a release there. The next process that starts has it. */
+  /** Deploys a release, which the next process to start will load. */
   deploy(release: string, blocks = 0): void {
     writeFileSync(`${this.#folder}/release`, JSON.stringify({ release, blocks }))
   }
@@ -48,7 +54,7 @@ export class Host {
     await this.#server.prints('ready: ')
   }
 
-  /** Replaces the kids, and returns when those that were there have gone. */
+  /** Reloads the server, and resolves when all old kids have exited. */
   async reload(): Promise<void> {
     const old = this.server.kids
     this.server.signal('SIGHUP')
@@ -64,7 +70,7 @@ export class Host {
     return this.#server
   }
 
-  /** The numbers of the requests that a handler has had here. */
+  /** The numbers of the requests that a handler on this host has started. */
   begun(): number[] {
     return readFileSync(`${this.#folder}/begun`, 'latin1').split('\n').filter(Boolean).map(Number)
   }

@@ -1,4 +1,4 @@
-/** What happens to three hosts behind a balancer, while clients send requests. */
+/** Scenarios with three hosts behind a load balancer, under constant load. */
 
 import { now } from '../clients/http.js'
 import { pass, signal } from '../harness/processes.js'
@@ -10,7 +10,7 @@ import { type Outcome, type Scenario, under } from './scenario.js'
 
 interface Bed {
   readonly hosts: readonly Host[]
-  /** What is done to one host, is done to this one. */
+  /** The host that single-host faults are applied to. */
   readonly second: Host
   readonly balancer: Balancer
   readonly clients: Clients
@@ -19,26 +19,26 @@ interface Bed {
 interface Story {
   readonly name: string
   readonly title: string
-  /** A host that is not there from the start. */
+  /** A host that is absent at the start. */
   readonly late?: HostName
-  /** nginx does not tell what it knows of the hosts, as most need. */
+  /** Most scenarios need the balancer's view of host health, which nginx does not expose. */
   readonly alsoBehindNginx?: true
   readonly tell: (bed: Bed) => Promise<Outcome>
 }
 
-/** Waits until clients get answers of a release, which one host alone has. */
+/** Waits until clients get responses from a release that only this host has. */
 async function serves(host: Host, { balancer, clients }: Bed, release: string) {
   if (balancer.name === 'haproxy') await balancer.finds(host.name, true)
   await clients.get(20, `answers of ${release}`, (told) => told.release === release)
 }
 
-/** Blocking for so long, in milliseconds, two kids cannot serve a third of the requests. */
+/** If each request blocks this long, two kids cannot serve their third of the load. */
 const tooLong = 80
 
 const stories: readonly Story[] = [
   {
     name: 'reload',
-    title: 'a new release on all hosts, by reload',
+    title: 'a rolling deploy to all hosts, by reload',
     alsoBehindNginx: true,
     async tell(bed) {
       for (const host of bed.hosts) {
@@ -52,12 +52,13 @@ const stories: readonly Story[] = [
   },
   {
     name: 'replace',
-    title: 'a new release on all hosts, by stop and start',
+    title: 'a rolling deploy to all hosts, by stop and start',
     alsoBehindNginx: true,
     async tell(bed) {
       for (const host of bed.hosts) {
         const release = `new-${host.name}`
-        // preforkd says itself that it stops. Others refuse clients at once, and may reset one that comes at that moment.
+        // preforkd announces its stop to the balancer. node:cluster refuses clients at once and may
+        // reset one, so drain it first.
         if (host.kind === 'cluster') await bed.balancer.sends(host.name, false)
         await host.server.endBy('SIGTERM')
         host.deploy(release)
@@ -96,7 +97,7 @@ const stories: readonly Story[] = [
       for (const pid of hanging) process.kill(pid, 'SIGUSR2')
       const byHost = clients.get(20, `by ${host.name}`, ({ by }) => by === host.name)
       const byItself = await Promise.race([byHost.then(() => true), pass(15_000)])
-      // Somebody has to come and do it.
+      // If it did not recover, do what an operator would have to do.
       if (!byItself) for (const pid of hanging) await signal(pid, 'SIGKILL')
       await byHost
       const to = now()
@@ -108,7 +109,7 @@ const stories: readonly Story[] = [
   },
   {
     name: 'kill',
-    title: 'a host whose server is killed, and started again',
+    title: 'a host whose server is killed and restarted',
     async tell(bed) {
       const { second: host, balancer, clients } = bed
       const from = now()
@@ -124,7 +125,7 @@ const stories: readonly Story[] = [
   },
   {
     name: 'cut',
-    title: 'a host that is cut off, and comes back',
+    title: 'a host that loses its network and comes back',
     async tell({ second: host, balancer, clients }) {
       const from = now()
       plug(host.name, false)
@@ -175,7 +176,7 @@ function scenarioOf(story: Story, balancerName: BalancerName, servers: ServerNam
     async run({ rate }) {
       makeNetwork()
       const isNginx = balancerName === 'nginx'
-      // nginx speaks the PROXY protocol only in front of plain TCP.
+      // nginx sends the PROXY protocol only for plain TCP upstreams.
       const flags = ['--proxy-protocol', 'off', '--trusted-proxies', 'loopback']
       const hosts = (['one', 'two', 'three'] as const).map(
         (host) => new Host(host, servers, isNginx ? flags : []),

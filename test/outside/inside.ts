@@ -1,4 +1,7 @@
-/** Runs one scenario and prints what came of it, as JSON. It is the first process of its namespaces: all others end with it. */
+/**
+ * Runs one scenario and prints its result as JSON. This is pid 1 of its namespaces, so all other
+ * processes die with it.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { scenarios } from './scenarios.js'
@@ -11,12 +14,13 @@ async function end(code: number): Promise<void> {
   process.exit(code)
 }
 
-// The first process of a namespace ignores signals that it does not listen to.
+// Pid 1 ignores signals for which it has no handler.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => void end(1))
-// Whoever has started it holds the other end, and may be killed.
+// EOF on stdin means that the process that started us has exited or was killed.
 process.stdin.resume().once('end', () => void end(1))
 
-// What ip, mount and preforkd leave in /run is ours, and goes with us.
+// Use a private /run, so that whatever ip, mount and preforkd leave there vanishes with the
+// namespace.
 execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', '/run'])
 execFileSync('ip', ['link', 'set', 'lo', 'up'])
 try {

@@ -1,17 +1,20 @@
-/** What clients got in a scenario, and whether what was done to a server explains each loss. */
+/**
+ * Summarizes what the clients got in a scenario, and checks whether a deliberate outage explains
+ * each lost request.
+ */
 
 import { countsOf, type Entry, twice } from '../clients/ledger.js'
 import type { Clients, Told } from './clients.js'
 
-/** What a scenario has done to a server on purpose, and from when to when requests may be lost of it. Times are those of `now()`. */
+/** A deliberate outage of a server, during which requests may be lost. Times are from `now()`. */
 export interface Harm {
-  /** Its name, if a balancer names hosts. */
+  /** The affected host, if the balancer names hosts. */
   readonly host?: string
   readonly from: number
   readonly to: number
 }
 
-/** A host, and the numbers of the requests that it has begun to serve. */
+/** A host, and the numbers of the requests that it has started to serve. */
 export interface Begun {
   readonly name: string
   begun(): number[]
@@ -21,17 +24,20 @@ export interface Found {
   readonly requests: number
   readonly posts: number
   readonly lost: number
-  /** Losses that no harm explains, by what the client saw and the host that the balancer has named. */
+  /**
+   * Counts of the losses that no outage explains, by what the client saw and the host that the
+   * balancer named.
+   */
   readonly unexplained: Readonly<Record<string, number>>
-  /** POST requests that more than one handler has begun, or one of them twice. */
+  /** The number of POST requests that were handled more than once. */
   readonly twice: number
-  /** Milliseconds. */
+  /** Latencies in milliseconds. */
   readonly median: number
   readonly p99: number
   readonly slowest: number
 }
 
-/** How much later than a server is gone it is seen here, in milliseconds. */
+/** The tolerance between a server's exit and the moment at which the test notices it. */
 const late = 100
 
 export function foundBy({ ledger }: Clients, hosts: readonly Begun[], harm?: Harm): Found {
@@ -61,9 +67,10 @@ export function foundBy({ ledger }: Clients, hosts: readonly Begun[], harm?: Har
 }
 
 /**
- * Whether a request was under way while its server was harmed. If a host breaks off a request that is not the first on the
- * connection of its client, HAProxy names nobody: it ends that connection without a word. Then no other host may have had it.
- * Nobody is ever refused: clients wait at the balancer, or at the socket.
+ * Whether a request was in flight on the affected host during the outage. If a host aborts a
+ * request that is not the first on its client's connection, HAProxy closes that connection without
+ * naming a host; then no other host may have started the request. A refused connection is never
+ * explained, because clients must wait at the balancer or in the socket's backlog.
  */
 function explains(
   { host, from, to }: Harm,
@@ -71,7 +78,7 @@ function explains(
   elsewhere: ReadonlySet<number>,
 ): boolean {
   const isItsOwn = by === '' ? !elsewhere.has(number) : by === host
-  // A balancer gives up later.
+  // The balancer's own timeout fires later.
   const isInTime = endedAt <= to + late || how === 'status 504'
   return isItsOwn && isInTime && how !== 'refused' && sentAt <= to && endedAt >= from - late
 }

@@ -1,4 +1,7 @@
-/** A booted systemd in namespaces of its own, with the units of examples/systemd; all that runs there ends with it. */
+/**
+ * Boots systemd in its own namespaces, with the units from examples/systemd. All its processes die
+ * with it.
+ */
 
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +13,7 @@ import { lookAt, offspring, until } from '../harness/processes.js'
 const run = promisify(execFile)
 
 const apart = ['--mount', '--pid', '--uts', '--ipc', '--fork', '--kill-child']
-/** Only systemd itself may be in the control group that it manages, and it must see no other. */
+/** systemd must be alone in the cgroup that it manages, and must not see any other. */
 const enter = 'echo 0 >"$1/cgroup.procs"; shift; exec unshare --cgroup sh test/outside/boot.sh "$@"'
 
 export class Machine {
@@ -19,7 +22,7 @@ export class Machine {
   readonly #process: ChildProcess
   #systemd = 0
 
-  /** What it mounts is in /run, which is ours. */
+  /** Mounts only under /run, which is private to the scenario. */
   constructor(tree: string) {
     for (const place of ['/run/boot', '/run/cgroup']) mkdirSync(place)
     execFileSync('mount', ['-t', 'cgroup2', 'cgroup2', '/run/cgroup'])
@@ -33,36 +36,37 @@ export class Machine {
 
   async boot(): Promise<void> {
     const first = () => offspring(this.#process.pid as number)[0]
-    // Before it is systemd, it sees the files of this machine, and systemctl would ask this machine's systemd.
+    // Until it has become systemd, it sees the host's files, and systemctl would talk to the host's
+    // systemd.
     const isSystemd = () => {
       if (this.#process.exitCode !== null) throw new Error('the tree does not boot')
       this.#systemd = first() ?? 0
       return lookAt(this.#systemd)?.name === 'systemd'
     }
     await until(isSystemd, 'systemd to be process 1')
-    // It says "degraded" where a unit of the tree cannot run in namespaces.
+    // The state is "degraded" if some unit of the tree cannot run in namespaces.
     const isUp = async () =>
       /running|degraded/.test(await this.try('systemctl', 'is-system-running'))
     await until(isUp, 'systemd to come up', 60_000)
   }
 
-  /** Runs a command in there, and returns what it prints. Throws if it fails. */
+  /** Runs a command in the container and returns its stdout. Throws if it fails. */
   async do(...words: string[]): Promise<string> {
     const target = ['--all', '--target', String(this.#systemd), '--', ...words]
     return (await run('nsenter', target, { timeout: 100_000 })).stdout.trim()
   }
 
-  /** The same for a command that says something by failing. */
+  /** Like `exec`, but also returns the stdout of a command that fails. */
   try(...words: string[]): Promise<string> {
     return this.do(...words).catch((error: { stdout?: string }) => error.stdout?.trim() ?? '')
   }
 
-  /** A property of the service, as `systemctl show` has it. */
+  /** Reads a property of the service with `systemctl show`. */
   property(name: string): Promise<string> {
     return this.do('systemctl', 'show', '--value', '--property', name, 'preforkd.service')
   }
 
-  /** Adds settings to the service. */
+  /** Adds a drop-in file with settings for the service. */
   async set(name: string, settings: string): Promise<void> {
     const folder = '/etc/systemd/system/preforkd.service.d'
     mkdirSync(`/proc/${this.#systemd}/root${folder}`, { recursive: true })
@@ -70,18 +74,18 @@ export class Machine {
     await this.do('systemctl', 'daemon-reload')
   }
 
-  /** Writes a file in there. */
+  /** Writes a file in the container. */
   write(path: string, text: string): void {
     writeFileSync(`/proc/${this.#systemd}/root${path}`, text)
   }
 
-  /** The numbers of the requests that its handlers have had. */
+  /** The numbers of the requests that the service's handlers have started. */
   begun(): number[] {
     const path = `/proc/${this.#systemd}/root/var/lib/private/ledger/begun`
     return readFileSync(path, 'latin1').split('\n').filter(Boolean).map(Number)
   }
 
-  /** The processes of the service, as numbered out here. */
+  /** The pids of the service's processes, as seen from outside the container. */
   pids(): number[] {
     try {
       const path = join(this.#group, 'system.slice/preforkd.service/cgroup.procs')
@@ -101,7 +105,7 @@ export class Machine {
   }
 }
 
-/** Removes a control group and those in it; says whether it could. */
+/** Removes a cgroup and its children. Returns false if it is still in use. */
 function remove(group: string): boolean {
   try {
     for (const entry of readdirSync(group, { withFileTypes: true })) {

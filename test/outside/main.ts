@@ -1,4 +1,7 @@
-/** `npm run outside`: servers in their surroundings, each scenario under load, and what clients got. */
+/**
+ * `npm run outside`: runs deployment scenarios (load balancers, pods, systemd) under load, and
+ * prints what the clients got.
+ */
 
 import { parseArgs } from 'node:util'
 import { machine } from '../compare/contest.js'

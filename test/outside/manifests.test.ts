@@ -1,6 +1,6 @@
 /**
- * The files for Kubernetes: their values fit together, and they follow the schema of its API. The schema is checked by hand,
- * because its package needs a later Node.js than ours:
+ * Tests that the Kubernetes manifests have consistent values and match the API schema. The schema
+ * check is manual, because its package needs a newer Node.js than ours:
  *
  *   npm install --no-save kubernetes-models@5 @kubernetes-models/prometheus-operator@6
  *   npm test -- test/outside/manifests.test.ts
@@ -11,7 +11,7 @@ import { parseFlags } from '../../src/cli/flags.js'
 import { parseOptions } from '../../src/options/parse.js'
 import { type Manifest, manifestOf, manifests } from './manifests.js'
 
-void test('the values of the manifests fit together', async (t) => {
+void test('examples/kubernetes: the manifests have consistent values', async (t) => {
   const { template, selector } = manifestOf('Deployment').spec
   const { terminationGracePeriodSeconds: grace, containers } = template.spec
   const [{ args, ports }] = containers
@@ -21,11 +21,14 @@ void test('the values of the manifests fit together', async (t) => {
   t.equal(args.at(-1), 'server.js')
   const { stopDelay = 0, stopTimeout } = options
   t.ok(stopDelay > 0, 'the pod keeps serving after SIGTERM')
-  t.ok(grace * 1000 > stopDelay + stopTimeout, 'a stop has its time')
+  t.ok(grace * 1000 > stopDelay + stopTimeout, 'the grace period covers preStop and stopTimeout')
   t.match(options, { listen: [{ port: ports[0].containerPort }] })
   t.match(options, { status: { port: ports[1].containerPort } })
   const [{ pods }] = manifestOf('HorizontalPodAutoscaler').spec.metrics
-  t.ok(Number(pods.target.averageValue) < options.maxKids * options.slots, 'a pod can be that full')
+  t.ok(
+    Number(pods.target.averageValue) < options.maxKids * options.slots,
+    "the autoscaler's target is below a pod's capacity",
+  )
   const { matchLabels } = selector
   t.strictSame(template.metadata.labels, matchLabels)
   t.strictSame(manifestOf('Service').spec.selector, matchLabels)
@@ -40,7 +43,9 @@ const installed = await modelOf(manifestOf('Deployment')).then(
 )
 const skip = !installed && 'kubernetes-models not installed'
 
-void test("the manifests follow the schema of Kubernetes' API", { skip }, async (t) => {
+void test('examples/kubernetes: the manifests match the Kubernetes API schema', {
+  skip,
+}, async (t) => {
   for (const manifest of manifests) {
     const Model = await modelOf(manifest)
     t.doesNotThrow(() => new Model(manifest).validate(), manifest.kind)

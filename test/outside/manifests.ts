@@ -1,4 +1,4 @@
-/** The files of examples/kubernetes, as objects. */
+/** The parsed manifests from examples/kubernetes. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -9,7 +9,7 @@ const folder = fileURLToPath(new URL('../../examples/kubernetes/', import.meta.u
 export interface Manifest {
   readonly apiVersion: string
   readonly kind: string
-  // biome-ignore lint/suspicious/noExplicitAny: each kind has its own, and the API's schema checks it.
+  // biome-ignore lint/suspicious/noExplicitAny: each kind has its own spec, which the API schema checks.
   readonly spec: any
 }
 
@@ -18,7 +18,7 @@ export const manifests: readonly Manifest[] = readdirSync(folder)
   .flatMap((file) => parseAllDocuments(readFileSync(`${folder}${file}`, 'utf8')))
   .map((document) => document.toJS() as Manifest)
 
-/** The only one of its kind. */
+/** Finds the manifest of a kind. There is only one of each. */
 export function manifestOf(kind: string): Manifest {
   const [found] = manifests.filter((manifest) => manifest.kind === kind)
   if (found === undefined) throw new Error(`examples/kubernetes has no ${kind}`)

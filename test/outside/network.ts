@@ -1,9 +1,12 @@
-/** Hosts in network namespaces, joined by a switch at which this process is too; and programs that run there. All end with it. */
+/**
+ * Creates hosts as network namespaces on a bridge that this process is also on, and starts programs
+ * in them. All of it vanishes with this process.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { Started } from '../harness/started.js'
 
-/** The addresses that examples/hosts has. */
+/** The addresses used in examples/hosts. */
 const addresses = {
   balancer: '192.0.2.1',
   one: '192.0.2.11',
@@ -14,14 +17,16 @@ const addresses = {
 export type Location = keyof typeof addresses
 export type HostName = Exclude<Location, 'balancer'>
 
-/** A port of a location, for clients. */
+/** The client address for a port at a location. */
 export function placeOf(location: Location, port: number) {
   return { kind: 'tcp', name: location, host: addresses[location], port } as const
 }
 
 const ip = (...words: string[]) => execFileSync('ip', words, { timeout: 10_000 })
 
-/** Makes the switch, and all locations. Nothing else is on it, and there is no way out. */
+/**
+ * Creates the bridge and all namespaces. The network is isolated and has no route to the outside.
+ */
 export function makeNetwork(): void {
   ip('link', 'add', 'switch', 'type', 'bridge')
   ip('address', 'add', '192.0.2.100/24', 'dev', 'switch')
@@ -35,12 +40,12 @@ export function makeNetwork(): void {
   }
 }
 
-/** Pulls out a cable, or puts it in again. What is sent meanwhile is lost. */
+/** Connects or disconnects a location's link. Packets are dropped while it is down. */
 export function plug(location: Location, isIn: boolean): void {
   ip('link', 'set', location, isIn ? 'up' : 'down')
 }
 
-/** Starts a program at a location. `ip` becomes that program, so the process has its pid. */
+/** Starts a program in a location's namespace. `ip` execs it, so the pid is the program's. */
 export function startAt(location: Location, words: readonly string[], env = {}): Started {
   return new Started(['ip', 'netns', 'exec', location, ...words], { env, patience: 60_000 })
 }

@@ -1,4 +1,7 @@
-/** One deploy over three hosts behind HAProxy, and one pod that is replaced; `npm run outside` has more. */
+/**
+ * Runs a deploy to three hosts behind HAProxy, and a pod replacement. `npm run outside` has more
+ * scenarios.
+ */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
@@ -10,14 +13,14 @@ import { scenarios } from './scenarios.js'
 for (const wanted of ['hosts/reload/haproxy/preforkd', 'pods/replace']) {
   const scenario = scenarios.find(({ name }) => name === wanted)
   if (scenario === undefined) throw new Error(`there is no scenario ${wanted}`)
-  void test(`no request is lost: ${scenario.title}`, {
+  void test(`deployment: no request is lost in ${scenario.title}`, {
     skip: isImpossible(scenario),
   }, async (t) => {
     const before = namespaces()
     const found = await runScenario(scenario, 50)
     t.match(found, { lost: 0, unexplained: {}, twice: 0 })
     t.ok(found.posts > 50, `${found.posts} POSTs of ${found.requests} requests`)
-    t.strictSame(namespaces(), before, 'no namespace and no cable is left')
+    t.strictSame(namespaces(), before, 'no namespace or network interface is left')
     t.strictSame(offspring(process.pid).map(commandOf), [], 'no process is left')
   })
 }

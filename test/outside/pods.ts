@@ -1,4 +1,4 @@
-/** A pod that is replaced while clients send requests, by the manifest and the delays of Kubernetes. */
+/** Replaces a pod under load, following the manifest and the propagation delays of Kubernetes. */
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { ask } from '../clients/http.js'
@@ -14,7 +14,7 @@ const [{ readinessProbe }] = containers
 /** How long proxies keep routing to a deleted pod. Well below `--stop-delay`, for a busy machine. */
 const deregistrationDelayMs = 1_000
 
-/** The status that the probe of a pod gets; 0 if nobody answers. */
+/** The HTTP status of a pod's readiness probe; 0 if there is no response. */
 async function probe({ name }: Host): Promise<number> {
   return (await ask(placeOf(name, 8001), { path: readinessProbe.httpGet.path })).status
 }
@@ -43,7 +43,7 @@ async function replace(old: Host, young: Host, clients: Clients): Promise<Outcom
   const code = await ended
   const took = (performance.now() - begun) / 1_000
   await clients.get(50, 'answers of the new pod')
-  // After its time a node kills it.
+  // The kubelet would kill it after the grace period.
   if (code !== 0 || took > grace) throw new Error(`it ended with ${code} after ${took} s`)
   return { seen: `the old one ended after ${took.toFixed(1)} s` }
 }
@@ -51,14 +51,14 @@ async function replace(old: Host, young: Host, clients: Clients): Promise<Outcom
 export const inPods: readonly Scenario[] = [
   {
     name: 'pods/replace',
-    title: 'a pod replaced, as Kubernetes does it',
+    title: 'a Kubernetes-style pod replacement',
     needs: ['ip'],
     isOurs: true,
     async run({ rate }) {
       makeNetwork()
       const [old, young] = [new Host('one', 'pod', []), new Host('two', 'pod', [])]
       await start(old)
-      // As an ingress does, they keep their connections.
+      // Use keep-alive, as an ingress does.
       const plan = { rate, seconds: 180, keeps: true, posts: 3, echoes: true }
       const clients = new Clients({ to: [old.place], ...plan })
       return under(clients, [old, young], () => replace(old, young, clients))

@@ -1,4 +1,7 @@
-/** Starts a scenario in namespaces of its own, in which nothing outlives it; for `npm run outside` and its test. */
+/**
+ * Runs a scenario in its own namespaces, so that no process outlives it. Used by `npm run outside`
+ * and its test.
+ */
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,10 +10,12 @@ import { fileURLToPath } from 'node:url'
 import { findPeer, without } from '../process/peers.js'
 import type { Result, Scenario } from './scenario.js'
 
-/** `--kill-child`: if `unshare` is killed, the first process in there is, and with it all others. */
+/**
+ * With `--kill-child`, killing `unshare` kills pid 1 of the namespace, and so all its processes.
+ */
 const apart = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc']
 
-/** Why it cannot be done here, or false. */
+/** Returns why a scenario cannot run on this machine, or false. */
 export function isImpossible({ needs }: Scenario): string | false {
   const missing = without('unshare', 'mount', 'ip', ...needs)
   if (missing !== false) return missing
@@ -19,12 +24,12 @@ export function isImpossible({ needs }: Scenario): string | false {
   return status !== 0 && `no network namespaces: ${stderr.trim()}`
 }
 
-/** @throws Error if it breaks off */
+/** @throws Error if the scenario aborts */
 export async function runScenario({ name }: Scenario, rate: number): Promise<Result> {
   const program = ['--import=tsx', 'test/outside/inside.ts', name, `${rate}`]
   const inside = spawn(findPeer('unshare') as string, [...apart, process.execPath, ...program], {
     cwd: fileURLToPath(new URL('../..', import.meta.url)),
-    // The first is held open while this process lives.
+    // stdin stays open for as long as this process lives.
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   const [said, [code]] = await Promise.all([text(inside.stdout), once(inside, 'exit')])

@@ -1,39 +1,44 @@
-/** A scenario: servers with something around them, to which something happens while clients send requests. */
+/**
+ * The type of a deployment scenario: servers in a realistic environment, and an event that hits
+ * them under load.
+ */
 
 import type { Clients } from './clients.js'
 import { type Begun, type Found, foundBy, type Harm } from './ledger.js'
 
 export interface Scenario {
-  /** Words at the command line choose by it. */
+  /** Command-line arguments select scenarios by this name. */
   readonly name: string
   readonly title: string
-  /** Programs without which it is skipped. */
+  /** Required programs. The scenario is skipped if one is missing. */
   readonly needs: readonly string[]
-  /** Whether a loss without a reason is a fault of ours. */
+  /** Whether an unexplained loss counts as a failure of preforkd. */
   readonly isOurs: boolean
-  /** Fetches what it needs from outside: in its namespaces there is no way out. */
+  /**
+   * Downloads what the scenario needs beforehand, because its namespaces have no network access.
+   */
   readonly prepare?: () => unknown
   readonly run: (given: Given) => Promise<Result>
 }
 
 export interface Given {
-  /** Requests a second. */
+  /** Requests per second. */
   readonly rate: number
-  /** Has something done at the end, however that comes. */
+  /** Registers a cleanup that runs however the scenario ends. */
   readonly atEnd: (clean: () => Promise<void>) => void
 }
 
 export type Result = Found & { readonly seen: string }
 
-/** What a scenario has done and seen. */
+/** What a scenario did and observed. */
 export interface Outcome {
-  /** Without it nothing may be lost. */
+  /** The deliberate outage, if any. Without one, no request may be lost. */
   readonly harm?: Harm
-  /** For the table. */
+  /** An observation for the results table. */
   readonly seen?: string
 }
 
-/** Has something happen while clients send requests, and says what they got. */
+/** Runs `action` while the clients send requests, then stops them and summarizes what they got. */
 export async function under(
   clients: Clients,
   hosts: readonly Begun[],

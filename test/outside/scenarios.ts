@@ -1,4 +1,4 @@
-/** All scenarios. */
+/** The list of all deployment scenarios. */
 
 import { onHosts } from './hosts.js'
 import { inPods } from './pods.js'

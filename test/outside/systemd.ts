@@ -1,4 +1,4 @@
-/** What is done to the units of examples/systemd under a booted systemd, while clients open connections. */
+/** Scenarios for the units in examples/systemd, under a real systemd and constant load. */
 
 import { readFileSync } from 'node:fs'
 import { now } from '../clients/http.js'
@@ -11,16 +11,16 @@ import { debianTree } from './tree.js'
 interface Story {
   readonly name: string
   readonly title: string
-  /** Settings of the service beside those of the unit. */
+  /** Extra settings for the service unit. */
   readonly settings?: () => string
-  /** Whether clients wait for it to be started. */
+  /** Do not start the service: the first clients trigger socket activation. */
   readonly first?: true
   readonly tell: (machine: Machine, clients: Clients) => Promise<Outcome>
 }
 
 const service = 'preforkd.service'
 
-/** Does something to the service three times, and says how long the command took. */
+/** Runs an action three times, and reports how long each took. */
 async function thrice(clients: Clients, act: () => Promise<unknown>): Promise<Outcome> {
   const times: number[] = []
   for (let time = 0; time < 3; time++) {
@@ -32,7 +32,7 @@ async function thrice(clients: Clients, act: () => Promise<unknown>): Promise<Ou
   return { seen: `3 times, in ${times.join(', ')} ms` }
 }
 
-/** Reloads, and waits until no kid is left that was there before. */
+/** Reloads the service, and waits until all old kids have exited. */
 async function reload(machine: Machine): Promise<void> {
   const parent = await machine.property('MainPID')
   const old = machine.pids()
@@ -41,7 +41,7 @@ async function reload(machine: Machine): Promise<void> {
   if ((await machine.property('MainPID')) !== parent) throw new Error('another main process')
 }
 
-/** Upgrades, and waits until no process is left that was there before. */
+/** Upgrades the service, and waits until all old processes have exited. */
 async function upgrade(machine: Machine): Promise<void> {
   const parent = await machine.property('MainPID')
   const old = machine.pids()
@@ -52,7 +52,10 @@ async function upgrade(machine: Machine): Promise<void> {
   if (!status.includes('Active: active (running)')) throw new Error(status)
 }
 
-/** Sends a signal to the parent after which systemd must start the service again. Some connections take longer than that. */
+/**
+ * Sends the parent a signal that makes systemd restart the service, while slow requests are in
+ * flight.
+ */
 async function restarts(machine: Machine, clients: Clients, name: 'KILL' | 'STOP') {
   const old = machine.pids()
   for (let client = 0; client < 10; client++) clients.ask('/slower')
@@ -66,7 +69,7 @@ async function restarts(machine: Machine, clients: Clients, name: 'KILL' | 'STOP
   return { from, to }
 }
 
-/** As the page says: the check stays, and systemd itself sends HUP. */
+/** The settings from docs/systemd.md: keep the --check step, and let systemd send SIGHUP itself. */
 function notifyReload(): string {
   const unit = readFileSync('examples/systemd/preforkd.service', 'utf8')
   const check = /^ExecReload=.* --check .*$/m.exec(unit)?.[0]
@@ -88,7 +91,7 @@ async function reloadFault(machine: Machine, clients: Clients): Promise<Outcome>
   return { seen: `the reload fails; all ${old.length} processes go on` }
 }
 
-/** The lines that the page proposes beside the unit. */
+/** The hardening settings that docs/systemd.md suggests. */
 function hardening(): string {
   const page = readFileSync('docs/systemd.md', 'utf8')
   const lines = /further:\n\n```ini\n(.*?)\n```/s.exec(page)?.[1]
@@ -108,7 +111,7 @@ const stories: readonly Story[] = [
       for (let client = 0; client < 20; client++) clients.ask('/fast')
       await until(() => clients.ledger.sums.answered > 0, 'the first answer')
       const took = Math.round(performance.now() - begun)
-      // The first kid answers before the last one is up.
+      // The first kid responds before the last one is up.
       const isActive = async () =>
         (await machine.try('systemctl', 'is-active', service)) === 'active'
       await until(isActive, 'the service to be active')
@@ -133,7 +136,7 @@ const stories: readonly Story[] = [
   },
   {
     name: 'notify-fault',
-    title: 'the same, Type=notify-reload',
+    title: 'reload with a faulty handler, Type=notify-reload',
     settings: notifyReload,
     tell: reloadFault,
   },
@@ -176,7 +179,7 @@ const stories: readonly Story[] = [
   },
   {
     name: 'stop',
-    title: 'stop; the socket starts it again',
+    title: 'stop, then socket activation starts it again',
     tell: (machine, clients) => thrice(clients, () => machine.do('systemctl', 'stop', service)),
   },
   {
@@ -191,7 +194,7 @@ const stories: readonly Story[] = [
       const path = '/srv/preforkd/server.js'
       machine.write(path, 'a fault')
       await machine.try('systemctl', 'restart', service)
-      // More failed starts than systemd allows by default.
+      // Long enough for more failed starts than systemd allows by default.
       await pass(12_000)
       machine.write(path, readFileSync('test/outside/service.cjs', 'utf8'))
       await clients.get(100, 'answers')
@@ -200,13 +203,13 @@ const stories: readonly Story[] = [
   },
   {
     name: 'hardening',
-    title: 'all lines that limit the service; reload',
+    title: 'reload with all hardening settings',
     settings: hardening,
     tell: (machine, clients) => thrice(clients, () => reload(machine)),
   },
 ]
 
-/** Handlers note what they have begun. */
+/** The pool size, and a state directory in which the handlers record their requests. */
 const load = `Environment=PREFORKD_KIDS=3 PREFORKD_SLOTS=16 HOST_FOLDER=/var/lib/ledger
 StateDirectory=ledger`
 
@@ -224,7 +227,7 @@ export const underSystemd: readonly Scenario[] = stories.map((story) => ({
     if (story.settings !== undefined) await machine.set('scenario', story.settings())
     await machine.do('systemctl', 'enable', '--now', 'preforkd.socket')
     const to = [{ kind: 'tcp', name: 'web', host: '127.0.0.1', port: 8000 }] as const
-    // Every tenth takes a second: at each moment some are under way.
+    // Every tenth request takes a second, so some are always in flight.
     const plan = { seconds: 180, keeps: false, posts: 3, slow: 0.1, echoes: true }
     if (!story.first) await machine.do('systemctl', 'enable', '--now', 'preforkd.service')
     const clients = new Clients({ to, rate: story.first ? 0 : rate, ...plan })

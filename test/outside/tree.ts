@@ -1,4 +1,4 @@
-/** A small Debian with systemd, in a folder outside the project. Made once. */
+/** Builds a minimal Debian root file system with systemd, once, in a folder outside the project. */
 
 import { execFileSync } from 'node:child_process'
 import {
@@ -12,16 +12,19 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Has a systemd that knows Type=notify-reload. */
+/** Its systemd supports Type=notify-reload. */
 const suite = 'trixie'
 const keys = '/usr/share/keyrings/debian-archive-keyring.gpg'
-/** With all that they depend on. The first has the links of the root. */
+/** Their dependencies are included too. base-files provides the symlinks in the root directory. */
 const packages = [
   ...['base-files', 'base-passwd', 'bash', 'coreutils', 'dash', 'dbus', 'libstdc++6', 'mount'],
   ...['systemd', 'systemd-sysv'],
 ]
 
-/** Returns the folder. @throws Error if the packages cannot be had */
+/**
+ * Returns the path of the root file system.
+ * @throws Error if the packages cannot be downloaded
+ */
 export function debianTree(): string {
   const folder = join(tmpdir(), 'preforkd-systemd')
   const tree = join(folder, 'tree')
@@ -36,7 +39,7 @@ export function debianTree(): string {
   const [status, list] = [join(folder, 'status'), join(folder, 'sources.list')]
   writeFileSync(status, '')
   writeFileSync(list, `deb [signed-by=${keys}] ${mirror} ${suite} main\n`)
-  // It installs nothing here: it has a state of its own, and only fetches.
+  // Give apt its own state and only download, so that nothing is installed on this machine.
   const settings = {
     ...{ 'Dir::State': join(folder, 'state'), 'Dir::State::status': status },
     ...{ 'Dir::Cache': join(folder, 'cache'), 'Dir::Etc::sourcelist': list },
@@ -54,7 +57,7 @@ export function debianTree(): string {
     execFileSync('dpkg-deb', ['--extract', join(archives, file), part])
   for (const name of ['passwd', 'group'])
     copyFileSync(join(part, `usr/share/base-passwd/${name}.master`), join(part, `etc/${name}`))
-  // Without it systemd would take this for its first boot, and start all that is there.
+  // Without a machine id, systemd would treat this as a first boot and enable all units.
   writeFileSync(join(part, 'etc/machine-id'), `${'1'.repeat(32)}\n`)
   renameSync(part, tree)
   return tree
