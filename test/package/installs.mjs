@@ -1,8 +1,9 @@
 /**
- * `npm run installs`: installs the packed package with each package manager under each supported Node.js, as its users do,
- * and lets the first example of the README serve a client. Packs first, if no package is given as argument. With `git` as
- * argument, the last commit is installed from git instead, which takes minutes for each manager. With `readme`,
- * the commands of the README's section Install are run as they are written, on the last commit.
+ * `npm run installs`: installs the packed package with each package manager under each supported
+ * Node.js version, and serves a client with the README's first example. It packs first unless a
+ * tarball is given as the argument. With the argument `git`, it installs the last commit from git,
+ * which takes minutes per manager. With `readme`, it runs the commands in the README's Install
+ * section as written, on the last commit.
  */
 
 import { execFileSync, spawn } from 'node:child_process'
@@ -17,7 +18,10 @@ import pTimeout from 'p-timeout'
 
 const nodes = process.env.NODES?.split(',') ?? ['20', '22', '24', '26']
 
-/** The package of each manager, its file, how it adds a package, and how it runs a command of one. */
+/**
+ * For each package manager: its npm package, its executable, its install command and its exec
+ * command.
+ */
 const managers = {
   'npm 11': ['npm@11', 'npm/bin/npm-cli.js', ['install'], ['exec', '--']],
   'npm 12': ['npm@12', 'npm/bin/npm-cli.js', ['install'], ['exec', '--']],
@@ -30,7 +34,10 @@ const minutes = 10
 const readme = readFileSync('README.md', 'utf8')
 const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
 
-/** A tool from the registry, installed once and outside the project. Returns the path of its file. */
+/**
+ * Installs a tool from the registry, once and outside the project, and returns the path of its
+ * executable.
+ */
 function tool(wanted, file) {
   const folder = join(tmpdir(), 'preforkd-tools', wanted.replace('/', '-'))
   const path = join(folder, 'node_modules', file)
@@ -41,7 +48,7 @@ function tool(wanted, file) {
   return path
 }
 
-/** What a command says, if it ends well. */
+/** Runs a command and returns its output. Throws if it fails. */
 async function run(command, args, options) {
   const started = spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = Promise.all([text(started.stdout), text(started.stderr), once(started, 'exit')])
@@ -50,11 +57,11 @@ async function run(command, args, options) {
   return out + err
 }
 
-/** Starts the server as a user would, and returns what a client gets. */
+/** Starts the server as a user would, and returns the response that a client gets. */
 async function serve(command, args, { cwd, env }) {
   const path = join(cwd, 's')
   const flags = ['preforkd', '--handler', './h.mjs', '--kids', '1', '--listen', `unix:${path}`]
-  // A group of its own: some managers do not hand signals on.
+  // Use a separate process group, because some managers do not forward signals.
   const stdio = ['ignore', 'ignore', 'pipe']
   const server = spawn(command, [...args, ...flags], { cwd, env, stdio, detached: true })
   const up = new Promise((resolve) => {
@@ -77,7 +84,7 @@ async function serve(command, args, { cwd, env }) {
   }
 }
 
-/** A project without dependencies, with the first example of the README. */
+/** Creates a project without dependencies that contains the README's first example. */
 function writeProject(folder) {
   const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
   writeFileSync(join(folder, 'h.mjs'), example)
@@ -99,15 +106,15 @@ async function tryOut(name, node, source, flags) {
     YARN_NPM_REGISTRY_SERVER: registry,
     YARN_REGISTRY: registry,
     YARN_ENABLE_TELEMETRY: '0',
-    // yarn 1 keeps packages of the same name and version, although the file has changed.
+    // yarn 1 caches packages by name and version, even if the tarball has changed.
     YARN_CACHE_FOLDER: join(cwd, 'yarn-cache'),
-    // Otherwise it asks whether the project has a new lock file on purpose.
+    // Otherwise yarn refuses to create a new lock file in CI.
     YARN_ENABLE_IMMUTABLE_INSTALLS: '0',
   }
   try {
     writeProject(cwd)
     writeFileSync(join(cwd, 'yarn.lock'), '')
-    // Otherwise pnpm runs no script of a package, and says what is missing here.
+    // Otherwise pnpm skips the package's scripts and warns that this setting is missing.
     writeFileSync(join(cwd, 'pnpm-workspace.yaml'), `allowBuilds:\n  "preforkd@${source}": true\n`)
     const which = name === 'yarn 4' ? `preforkd@${source}` : source
     const said = await run(command, [...first, ...add, ...flags, which], { cwd, env })
@@ -121,12 +128,12 @@ async function tryOut(name, node, source, flags) {
   }
 }
 
-/** Node.js 22 runs all of them. */
+/** Installs from git with each manager, under Node.js 22, which all of them support. */
 async function tryGit() {
   const commit = execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8' }).trim()
   const node = tool('node@22', 'node/bin/node')
   for (const name of Object.keys(managers)) {
-    if (name === 'yarn 4') continue // It takes no folder for a repository.
+    if (name === 'yarn 4') continue // It cannot install from a local git repository.
     const flags = name === 'npm 12' ? ['--allow-git=root'] : []
     const outcome = await tryOut(name, node, `git+file://${resolve('.')}#${commit}`, flags)
     if (outcome !== 'serves') process.exitCode = 1
@@ -134,14 +141,17 @@ async function tryGit() {
   }
 }
 
-/** Each `npm install` is run in a new project, which must then serve; other commands in a clone. */
+/**
+ * Runs each `npm install` in a new project, which must then serve, and the other commands in a
+ * clone.
+ */
 async function tryReadme() {
   const [, section = ''] = /\n## Install\n(.*?)\n## /s.exec(readme) ?? []
   const commands = section.match(/(?<=^ {4}).+/gm) ?? []
   const installs = (command) => command.startsWith('npm install ')
   if (!commands.some(installs)) throw new Error('the README has no npm install under "Install"')
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
-  // As in a user's shell: `npm run` adds the programs of our own dependencies to the PATH.
+  // Restore a user's PATH: `npm run` adds the executables of our own dependencies to it.
   const path = process.env.PATH.split(delimiter).filter((each) => !each.includes('node_modules'))
   const env = { ...process.env, PATH: path.join(delimiter) }
   try {
@@ -175,7 +185,7 @@ for (const version of nodes) {
   const node = tool(`node@${version}`, 'node/bin/node')
   for (const name of Object.keys(managers)) {
     for (const flags of [[], ['--ignore-scripts']]) {
-      if (name === 'yarn 4' && flags.length > 0) continue // It has no such flag.
+      if (name === 'yarn 4' && flags.length > 0) continue // It has no --ignore-scripts flag.
       if (name === 'npm 12' && version === '20') continue // It needs Node.js 22.
       const outcome = await tryOut(name, node, tarball, flags)
       if (outcome !== 'serves') process.exitCode = 1

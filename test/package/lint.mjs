@@ -1,10 +1,13 @@
-/** What publint and attw ("Are the types wrong?") find in a packed package. */
+/** Lints a packed package with publint and attw ("Are the types wrong?"). */
 
 import { readFileSync } from 'node:fs'
 import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/core'
 import { publint } from 'publint'
 
-/** How CommonJS and old resolvers see a package of ES modules; docs/handlers.md says what such programs do. */
+/**
+ * Expected for an ESM-only package under CommonJS and old resolvers. docs/handlers.md covers such
+ * programs.
+ */
 const known = ['CJSResolvesToESM', 'NoResolution']
 
 /** @returns {Promise<unknown[]>} */

@@ -1,4 +1,7 @@
-/** The package as npm packs it: what is in it, what its types are for others, and that it serves without its sources beside it. */
+/**
+ * Tests the packed package: its contents, its type declarations, and that it runs without the
+ * source tree.
+ */
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -26,31 +29,31 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const place = mkdtempSync(join(tmpdir(), 'preforkd-'))
 t.teardown(() => rmSync(place, { recursive: true }))
 
-// Without scripts: they would build everything for every system (npm run prebuilds).
+// Skip the scripts, which would build the binaries for every platform (npm run prebuilds).
 const pack = ['pack', '--ignore-scripts', '--json', '--pack-destination', place]
 const [packed] = JSON.parse(execFileSync('npm', pack, { cwd: root, encoding: 'utf8' }))
 const files = new Set<string>(packed.files.map((file: { path: string }) => file.path))
 const tarball = join(place, packed.filename)
 execFileSync('tar', ['-xf', tarball, '-C', place])
 const unpacked = join(place, 'package')
-// As the script that npm pack runs does with what is packed.
+// The pack script, which was skipped above, would do this.
 removePrivateTypes(unpacked)
 symlinkSync(join(root, 'node_modules'), join(place, 'node_modules'))
 
-t.test('nothing runs when it is installed', async (t) => {
+t.test('package: runs no scripts on install', async (t) => {
   const { scripts } = JSON.parse(readFileSync(join(unpacked, 'package.json'), 'utf8'))
   for (const name of ['preinstall', 'install', 'postinstall']) t.notOk(scripts[name], name)
-  // Package managers would build it, although no script says so.
+  // Package managers build a top-level binding.gyp even without an install script.
   t.notOk(files.has('binding.gyp'))
 })
 
-t.test('it has what its users need, and nothing else', async (t) => {
+t.test('package: contains only the expected files', async (t) => {
   const known =
     /^(dist\/(.+\.(js|d\.ts)|(parent|kid|tools)\.cjs|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|overload\.svg|(dev\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/features\/admin\/page\.html|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
   t.same([...files].filter((file) => !known.test(file)).join('\n'), '')
 })
 
-t.test('no link of its pages leads out of it', async (t) => {
+t.test('package: all relative links in its docs point to files that it contains', async (t) => {
   const dangling: string[] = []
   for (const page of files) {
     if (!page.endsWith('.md')) continue
@@ -65,11 +68,11 @@ t.test('no link of its pages leads out of it', async (t) => {
   t.same(dangling.join('\n'), '')
 })
 
-t.test('publint and attw find nothing', async (t) => {
+t.test('package: publint and attw report no problems', async (t) => {
   t.same(await faultsOfPackage(tarball, unpacked), [])
 })
 
-/** What pieces of programs on the pages take for granted. */
+/** Declarations for the names that code samples in the docs use without defining them. */
 const assumed = `import type { PreforkerOptions } from 'preforkd'
 import type { Produce } from 'preforkd/scgi'
 declare global {
@@ -80,7 +83,7 @@ declare global {
 }
 `
 
-t.test('the programs on its pages are right for its types', async (t) => {
+t.test('package: the code samples in its docs type-check against its declarations', async (t) => {
   const folder = join(unpacked, 'programs')
   mkdirSync(folder)
   const programs = [join(folder, 'assumed.d.ts')]
@@ -96,9 +99,9 @@ t.test('the programs on its pages are right for its types', async (t) => {
   }
   const compiled = ts.createProgram(programs, {
     strict: true,
-    // They are JavaScript: their parameters have no types.
+    // The samples are JavaScript, so their parameters have no types.
     noImplicitAny: false,
-    // Those of TypeScript itself. All others are checked, ours among them.
+    // Skip only TypeScript's own declaration files. All others are checked, including ours.
     skipDefaultLibCheck: true,
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.NodeNext,
@@ -112,8 +115,8 @@ t.test('the programs on its pages are right for its types', async (t) => {
   t.ok(programs.length > 10)
 })
 
-t.test('the first example serves', async (t) => {
-  // As npm run prebuilds would have put it there.
+t.test("package: the README's first example serves a client", async (t) => {
+  // Put the binaries where npm run prebuilds would.
   const native = `package/prebuilds/${process.platform}-${process.arch}`
   cpSync(join(root, 'src/native/build/Release'), join(place, native), { recursive: true })
   const readme = readFileSync(join(unpacked, 'README.md'), 'utf8')
@@ -129,25 +132,28 @@ t.test('the first example serves', async (t) => {
   t.same(await once(server, 'exit'), [0, null])
 })
 
-t.test('a bundle that contains it says what to do, and does it', async (t) => {
-  const app = join(place, 'app')
-  mkdirSync(join(app, 'node_modules'), { recursive: true })
-  symlinkSync(unpacked, join(app, 'node_modules/preforkd'))
-  writeFileSync(join(app, 'package.json'), '{ "name": "app" }')
-  const program = join(app, 'bundled.mjs')
-  writeFileSync(
-    program,
-    "import { createPreforker } from 'preforkd'\ncreatePreforker({ kid: 'x' })\n",
-  )
-  const run = async (format: 'esm' | 'cjs', external: string[]) => {
-    const outfile = join(app, `bundle.${format === 'esm' ? 'mjs' : 'cjs'}`)
-    const how = { bundle: true, platform: 'node', logLevel: 'silent' } as const
-    await build({ ...how, entryPoints: [program], format, external, outfile })
-    return spawnSync(process.execPath, [outfile], { encoding: 'utf8' })
-  }
-  for (const format of ['esm', 'cjs'] as const) {
-    const { stderr } = await run(format, [])
-    t.match(stderr, /UsageError: preforkd cannot be bundled: mark it as external/)
-  }
-  t.match(await run('esm', ['preforkd']), { status: 0, stderr: '' })
-})
+t.test(
+  'package: bundling it gives an error that says to mark it external, and that works',
+  async (t) => {
+    const app = join(place, 'app')
+    mkdirSync(join(app, 'node_modules'), { recursive: true })
+    symlinkSync(unpacked, join(app, 'node_modules/preforkd'))
+    writeFileSync(join(app, 'package.json'), '{ "name": "app" }')
+    const program = join(app, 'bundled.mjs')
+    writeFileSync(
+      program,
+      "import { createPreforker } from 'preforkd'\ncreatePreforker({ kid: 'x' })\n",
+    )
+    const run = async (format: 'esm' | 'cjs', external: string[]) => {
+      const outfile = join(app, `bundle.${format === 'esm' ? 'mjs' : 'cjs'}`)
+      const how = { bundle: true, platform: 'node', logLevel: 'silent' } as const
+      await build({ ...how, entryPoints: [program], format, external, outfile })
+      return spawnSync(process.execPath, [outfile], { encoding: 'utf8' })
+    }
+    for (const format of ['esm', 'cjs'] as const) {
+      const { stderr } = await run(format, [])
+      t.match(stderr, /UsageError: preforkd cannot be bundled: mark it as external/)
+    }
+    t.match(await run('esm', ['preforkd']), { status: 0, stderr: '' })
+  },
+)
