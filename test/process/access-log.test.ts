@@ -1,4 +1,7 @@
-/** The access log in real kids: a line for each request, over HTTP and SCGI, rotation, and what kids and clients put in. */
+/**
+ * The access log with real kids: one line per HTTP or SCGI request, rotation, escaping and
+ * exclusions.
+ */
 
 import { existsSync, readFileSync, renameSync } from 'node:fs'
 import { connect } from 'node:http2'
@@ -14,14 +17,14 @@ import { httpApp } from './usual.js'
 
 const http = httpApp('sums-bodies')
 
-/** The lines of a file, once there are so many. */
+/** Waits until a file has `count` lines, and returns them. */
 async function linesOf(path: string, count: number): Promise<string[]> {
   const lines = () => (existsSync(path) ? readFileSync(path, 'utf8').split('\n').slice(0, -1) : [])
   await until(() => lines().length >= count, `${count} lines in ${path}`)
   return lines()
 }
 
-/** Sends bytes over one connection, and returns how many came back. */
+/** Sends bytes over one connection, and returns the size of the response. */
 async function exchange(served: Served, ...parts: string[]): Promise<number> {
   const client = served.client()
   for (const part of parts) client.socket.write(part, 'latin1')
@@ -36,7 +39,7 @@ function logFile(t: Test, options: object) {
 const pathOf = ({ server }: Served) => server.options.accessLog as string
 
 withServer(
-  'each request gets a line, in the form of Apache',
+  'access log: each request gets a line in Apache format',
   (t) => logFile(t, http),
   async (t, served) => {
     const first =
@@ -54,12 +57,12 @@ withServer(
     )
     t.match(lines[1], form(String.raw`"POST /c HTTP/1.1" 200 \d+ "-" "-" \d+\.\d{3} 1 2`))
     const sent = lines.map((line) => Number(/" 200 (\d+) /.exec(line)?.[1]))
-    t.equal((sent[0] ?? 0) + (sent[1] ?? 0), bytes, 'and all bytes are in it')
+    t.equal((sent[0] ?? 0) + (sent[1] ?? 0), bytes, 'the logged sizes add up to the bytes received')
   },
 )
 
 withServer(
-  'a kid that ends loses no lines, though the pipe has no room for all of them',
+  'access log: an exiting kid loses no lines, even if they exceed the pipe buffer',
   (t) => logFile(t, http),
   async (t, served) => {
     const request = (number: number) =>
@@ -76,7 +79,7 @@ withServer(
 )
 
 withServer(
-  'a living kid writes to the new file after a rotation',
+  'access log: a running kid writes to the new file after a rotation',
   (t) => logFile(t, { ...http, accessLogFormat: 'json' }),
   async (t, served) => {
     const path = pathOf(served)
@@ -92,7 +95,7 @@ withServer(
 )
 
 withServer(
-  'SCGI: what the web server says of the request, and the status of the response',
+  "access log: SCGI lines have the web server's request fields and the response status",
   (t) =>
     logFile(t, { ...handler('speaks-scgi'), protocol: 'scgi', kids: 1, logs: [/handler failed/] }),
   async (t, served) => {
@@ -107,12 +110,12 @@ withServer(
 )
 
 const exclude = { accessLogExclude: ['/healthz', '/readyz'] }
-/** Health checks, of which one fails, and a request like them. */
+/** Health checks, one of which fails, and a request with a similar path. */
 const checks = ['/healthz', '/readyz?verbose', '/healthz?fail', '/healthz/more']
 const written = [/ \/healthz\?fail .*" 503 /, / \/healthz\/more .*" 200 /]
 
 withServer(
-  'health checks are left out if accessLogExclude names them, unless they fail',
+  'accessLogExclude: omits health checks unless they fail',
   (t) => logFile(t, { ...httpApp('express-health'), ...exclude }),
   async (t, served) => {
     for (const url of checks) await ask(served, url)
@@ -121,7 +124,7 @@ withServer(
 )
 
 withServer(
-  'programs that listen have their requests logged too, encrypted or not',
+  'access log: covers HTTPS and HTTP/2 servers of programs that call listen()',
   (t) => ({
     ...logFile(t, { kids: 1, accessLogFormat: 'json' }),
     app: fixture('listening/secure.js'),
@@ -144,7 +147,7 @@ withServer(
 )
 
 withServer(
-  'a request whose kid died gets a line too',
+  'access log: a request whose kid died is logged with 502',
   (t) =>
     logFile(t, {
       ...httpApp('does-as-told'),
@@ -158,7 +161,7 @@ withServer(
 )
 
 withServer(
-  'in JSON, that line names no wait if none is known',
+  'access log: the JSON line for a dead kid omits an unknown wait time',
   (t) =>
     logFile(t, {
       ...httpApp('does-as-told'),

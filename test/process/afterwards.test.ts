@@ -1,4 +1,7 @@
-/** Programs that work after their responses: a kid that leaves waits for that, but not for what never ends. */
+/**
+ * A draining kid waits for work that its program does after a response, but not for work that never
+ * ends.
+ */
 
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -16,9 +19,9 @@ import {
   withServer,
 } from '../harness/served.js'
 
-/** Longer than the kernel and TLS have to say anything beside the answer, in milliseconds. */
+/** Long enough that all ACKs and TLS messages arrive before the response. */
 const slow = 500
-/** A service that answers a slow question after a while, and keeps its connections. */
+/** A backend that answers `slow` after a delay, and keeps its connections open. */
 const sockets = new Set<Socket>()
 const answer = (socket: Socket) => {
   sockets.add(socket.on('error', () => {}))
@@ -35,7 +38,10 @@ const secureService = createSecureServer({ key: pem, cert: pem }, (_request, res
 }).listen(0, '127.0.0.1')
 await Promise.all([service, secureService].map((each) => once(each.unref(), 'listening')))
 
-/** A server whose program notes what it has done in a file. `done` reads that once the server has stopped. */
+/**
+ * Runs a test against a program that logs its finished work to a file. `done` stops the server and
+ * reads that file.
+ */
 function withWorker(
   title: string,
   options: ServerOptions,
@@ -49,7 +55,7 @@ function withWorker(
     const path = socketPath(t)
     unixService = createServer(answer).listen(path)
     const app = { app: fixture('listening/afterwards.js'), appArgs: [file, ...ports, path] }
-    // The limits of a server run in wall time, which a busy machine uses up.
+    // Timeouts run in wall-clock time, which a loaded machine uses up.
     const patient = { readyTimeout: 120_000, stopTimeout: 300_000 }
     return { ...app, ...patient, env: { NODE_EXTRA_CA_CERTS: certificate }, kids: 1, ...options }
   }
@@ -63,7 +69,7 @@ function withWorker(
   })
 }
 
-/** Which service what asks. */
+/** The backend that each kind of work calls. */
 const isAsked: Record<string, Server> = {
   ...{ socket: service, 'next question': service, 'unread answer': service },
   ...{ https: secureService, fetch: secureService },
@@ -71,19 +77,16 @@ const isAsked: Record<string, Server> = {
 const timers = ['timer', 'callback', 'promisified', 'scheduler', 'steps']
 const others = ['file', 'computes', 'child process', 'unix socket']
 for (const what of [...timers, ...others, ...Object.keys(isAsked)]) {
-  withWorker(
-    `what a program does after its response is finished: ${what}`,
-    {},
-    async (t, served, done) => {
-      const asked = isAsked[what] && once(isAsked[what], 'connection')
-      t.equal(await bodyOf(served, encodeURI(`/${what}`)), 'accepted')
-      if (asked) await within(asked, 'the program to ask the service')
-      // Not by a stop, which gives timers only 2 s: a busy machine may use that up.
-      await served.server.reload()
-      await served.event('gone')
-      t.same(await done(), [what])
-    },
-  )
+  withWorker(`drain: waits for work after the response: ${what}`, {}, async (t, served, done) => {
+    const asked = isAsked[what] && once(isAsked[what], 'connection')
+    t.equal(await bodyOf(served, encodeURI(`/${what}`)), 'accepted')
+    if (asked) await within(asked, 'the program to call the backend')
+    // Reload instead of stopping: a stop gives timers only 2 s, which a loaded machine may use
+    // up.
+    await served.server.reload()
+    await served.event('gone')
+    t.same(await done(), [what])
+  })
 }
 
 withWorker(
@@ -97,17 +100,21 @@ withWorker(
   },
 )
 
-withWorker('a replaced kid waits for a timer for longer than 2 s', {}, async (t, served, done) => {
-  await bodyOf(served, '/long%20timer')
-  await served.server.reload()
-  await served.event('gone')
-  t.same(await done(), ['long timer'])
-})
+withWorker(
+  'reload: the old kid waits for a timer of more than 2 s',
+  {},
+  async (t, served, done) => {
+    await bodyOf(served, '/long%20timer')
+    await served.server.reload()
+    await served.event('gone')
+    t.same(await done(), ['long timer'])
+  },
+)
 
 const cutTimer = /^the program must end although .*: a timer$/
 
 withWorker(
-  'a stop cuts a forgotten timer, and logs it',
+  'stop: cuts off a forgotten timer and logs it',
   { logs: [cutTimer] },
   async (t, served, done) => {
     await bodyOf(served, '/forgotten%20timer')
@@ -129,15 +136,15 @@ for (const [title, options] of [
 }
 
 withWorker(
-  'what is cut is named',
-  // In what is left of this time the kid must look, log and end, also on a busy machine.
+  'drain: the log names the work that was cut off',
+  // Leaves the kid time to check, log and exit, even on a loaded machine.
   { stopTimeout: 8_000, logs: [/^the program must end although .*: a response from 127/] },
   async (t, served, done) => {
     service.removeAllListeners('connection')
     service.on('connection', (socket) => sockets.add(socket.on('error', () => {})))
     const asked = once(service, 'connection')
     await bodyOf(served, '/socket')
-    await within(asked, 'the program to ask the service')
+    await within(asked, 'the program to call the backend')
     t.same(await done(), [])
     t.match(await served.logged(/^the program must end/), { cut: 1 })
   },

@@ -1,4 +1,4 @@
-/** Why kids cannot run as another user here. For tests that need it. */
+/** Helpers for tests that run kids as another user. */
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -6,10 +6,10 @@ import { fileURLToPath } from 'node:url'
 
 const read = fileURLToPath(new URL('../../dist/kid/main.js', import.meta.url))
 
-/** The reason to skip such a test; false if they can. */
+/** The reason to skip such a test, or false if it can run. */
 export const noOtherUser: string | false = reason()
 
-/** What /etc/passwd says of the user nobody. */
+/** The entry for `nobody` in /etc/passwd. */
 export function userNobody() {
   const entry = /^nobody:.*$/m.exec(readFileSync('/etc/passwd', 'utf8'))?.[0] ?? ''
   const [, , uid, gid, , HOME, SHELL] = entry.split(':')

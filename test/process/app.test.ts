@@ -1,4 +1,7 @@
-/** Programs that listen by themselves, as kids: servers of many kinds, clusters, reloads, and long connections at the end. */
+/**
+ * Programs that call `listen()` themselves: many kinds of server, clusters, reloads, and long-lived
+ * connections in a drain.
+ */
 
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -14,12 +17,12 @@ import { fixture, type Served, socketPath, withNewServer, withServer } from '../
 const app = (name: string) => fixture(`listening/${name}`)
 
 withServer(
-  'a program with six servers',
+  'app: serves six servers of different kinds, and closes them on stop',
   {
     app: app('servers.js'),
     listen: [...'abcdef'].map((name) => `${name}=127.0.0.1:0`),
     kids: 1,
-    // It loads three frameworks, which takes a busy machine more than the usual 10 s.
+    // It loads three frameworks, which can exceed the default 10 s on a loaded machine.
     readyTimeout: 24_000,
   },
   async (t, served) => {
@@ -34,17 +37,20 @@ withServer(
     t.equal(
       (await served.ask({}, 4)).text,
       '1 true IPv4 true true 1000',
-      'it sees its server as ever',
+      'the program sees its server as under plain node',
     )
 
     const head = get('/', 'Connection: Upgrade\r\nUpgrade: chat\r\n')
     const chats = [served.client({ send: head }, 5), served.client({ send: head }, 5)]
     for (const chat of chats) t.match(await chat.answered, /welcome$/)
-    await served.until(() => served.counters.detached === 2, 'both to give back their slots')
+    await served.until(
+      () => served.counters.detached === 2,
+      'both connections to release their slots',
+    )
 
     const ended = once(session, 'close')
     const stopped = served.server.stop()
-    await within(ended, 'the session of HTTP/2 to end')
+    await within(ended, 'the HTTP/2 session to close')
     for (const chat of chats) t.match((await chat.outcome).text, / goodbye$/)
     await stopped
     t.equal(served.counters.lost, 0)
@@ -52,7 +58,7 @@ withServer(
 )
 
 withServer(
-  'a program that would fork a cluster, and exits as soon as it is told to',
+  'app: a program that would fork a cluster runs as a worker, and is signalled only after its requests',
   {
     app: app('forks.cjs'),
     appArgs: ['a', 'b'],
@@ -63,26 +69,26 @@ withServer(
   async (t, served) => {
     t.match(await bodyOf(served), /^true 0 a,b$/, 'it is the main module of a worker')
     const slow = bodyOf(served, '/700')
-    await served.until(() => served.counters.held > 0, 'a request to be in hand')
+    await served.until(() => served.counters.held > 0, 'a request to be in progress')
     await served.server.reload()
-    t.match(await slow, /^true 0 a,b$/, 'what it has in hand is finished first')
+    t.match(await slow, /^true 0 a,b$/, 'the request in progress finishes first')
     t.match(await bodyOf(served), /^true 0 a,b$/)
     t.equal(served.counters.lost, 0)
   },
 )
 
 withServer(
-  'a program that listens again and again',
+  'app: a program can close its server and listen again',
   { app: app('again.js'), kids: 1, logs: [/^the program also listens on port 0/] },
   async (t, served) => {
     for (let times = 1; times < 4; times++) {
       t.equal(await bodyOf(served, '/again'), `listened ${times} times`)
     }
-    t.equal(served.counters.spawns, 1, 'by the same kid')
+    t.equal(served.counters.spawns, 1, 'the same kid served every time')
   },
 )
 
-/** A port for datagrams that nobody uses. */
+/** Finds an unused UDP port. */
 async function freeDatagramPort(): Promise<number> {
   const socket = createSocket('udp4').bind(0, '127.0.0.1')
   await once(socket, 'listening')
@@ -91,12 +97,12 @@ async function freeDatagramPort(): Promise<number> {
   return port
 }
 
-/** The pid of the kid that answers a datagram. */
+/** Sends a datagram and returns the pid of the kid that replies. */
 async function askByDatagram(port: number): Promise<number> {
   const socket = createSocket('udp4')
   try {
     socket.send('who', port, '127.0.0.1')
-    const [answer] = await within(once(socket, 'message'), 'an answer by datagram')
+    const [answer] = await within(once(socket, 'message'), 'a UDP reply')
     return Number(answer)
   } finally {
     socket.close()
@@ -106,7 +112,7 @@ async function askByDatagram(port: number): Promise<number> {
 const datagrams = await freeDatagramPort()
 
 withServer(
-  'a program that also takes datagrams, before and after a reload',
+  'app: a UDP port keeps working across a reload',
   { app: app('datagrams.cjs'), env: { DATAGRAMS: String(datagrams) }, kids: 2 },
   async (t, served) => {
     const before = served.living
@@ -117,7 +123,7 @@ withServer(
   },
 )
 
-/** Two clients that stay: one of a plain server, and one with an event stream. */
+/** Opens two long-lived connections: plain TCP, and an event stream. */
 async function stayingClients(served: Served) {
   const clients = [served.client(), served.client({ send: get() }, 1)]
   for (const client of clients) await client.heard(/welcome/)
@@ -127,7 +133,7 @@ async function stayingClients(served: Served) {
 const staying = { app: app('long.js'), listen: ['127.0.0.1:0', 'http=127.0.0.1:0'], kids: 1 }
 
 withServer(
-  'a program hears that its kid must leave once no client waits for an answer, and says goodbye to the others',
+  'app: is signalled once no client waits for a response, and closes its long-lived connections',
   { ...staying, stopTimeout: 3_600_000, logs: [/^kid 1 died: 2 connections lost/] },
   async (t, served) => {
     const clients = await stayingClients(served)
@@ -142,7 +148,7 @@ withServer(
 )
 
 withServer(
-  'and at the latest when its listeners need the rest of stopTimeout',
+  'app: is signalled in time for its listeners to finish within stopTimeout',
   { ...staying, stopTimeout: 3_000, mayLog: [/^kid 1 died: . connections? lost/] },
   async (t, served) => {
     const clients = await stayingClients(served)
@@ -157,26 +163,30 @@ withServer(
 )
 
 withServer(
-  'silent clients, as those of a message broker, give back their slots, and are served when they speak again',
+  'app: idle TCP clients release their slots, and are served when they send again',
   // The program exits without waiting for its last client.
   { ...staying, slots: 2, mayLog: [/^kid 1 died: 1 connection lost/] },
   async (t, served) => {
     const silent = [served.client(), served.client()]
     for (const client of silent) await client.heard(/welcome/)
     const others = [served.client({ send: 'slow 2000' }), served.client({ send: 'slow 2000' })]
-    await served.until(() => served.counters.accepted === 4, 'the others to have their slots')
-    // Both slots are taken now, so what it says must wait.
+    await served.until(() => served.counters.accepted === 4, 'the other clients to get slots')
+    // Both slots are taken now, so this data must wait.
     silent[0]?.say('slow 1')
     for (const other of others) t.match((await other.outcome).text, /answer\n$/)
     t.match((await silent[0]?.outcome)?.text, /answer\n$/)
     const stopped = served.server.stop()
-    t.match((await silent[1]?.outcome)?.text, /goodbye\n/, 'the program ends the other one')
+    t.match(
+      (await silent[1]?.outcome)?.text,
+      /goodbye\n/,
+      'the program closes the other idle connection',
+    )
     await stopped
   },
 )
 
 withNewServer(
-  'a program of pm2 is up when it says so, and hears SIGINT at its end',
+  "app: a pm2 program is up after process.send('ready'), and gets SIGINT on stop",
   (t) => ({
     app: app('for-pm2.cjs'),
     env: { GO: `${socketPath(t)}.go` },
@@ -186,7 +196,7 @@ withNewServer(
     const go = served.server.options.env.GO as string
     const started = served.server.start()
     await until(() => existsSync(go), 'the program to listen')
-    t.match(served.server.status().kids, [{ state: 'pending' }], 'it is not up yet')
+    t.match(served.server.status().kids, [{ state: 'pending' }], 'the kid is not up yet')
     rmSync(go)
     await within(started, 'the server to be up')
     t.equal(await bodyOf(served), 'ready')
@@ -198,12 +208,12 @@ withNewServer(
 
 for (const [title, options, why] of [
   [
-    'a program that is never ready',
+    'app: the start fails if the program never sends ready',
     { app: app('for-pm2.cjs'), waitReady: 'on' },
     /for-pm2\.cjs has not called listen\(\) and process\.send\('ready'\), or is still busy/,
   ],
   [
-    'a program that never listens',
+    'app: the start fails if the program never listens',
     { app: app('never.js') },
     /^no kid can start: .*never\.js has not called listen\(\), or is still busy/,
   ],
@@ -222,13 +232,13 @@ for (const [title, options, why] of [
 }
 
 withServer(
-  'after an error that nobody caught, a program may let its other requests finish',
+  'app: after an uncaught error, a program can let its other requests finish',
   {
     app: app('lets-others-finish.js'),
     listen: '127.0.0.1:0',
     kids: 1,
     logs: [/^kid 1 ended with exit code 1/, /^kid 1 died: 1 connection lost/],
-    // The trace.
+    // The stack trace.
     mayLog: [/./],
   },
   async (t, served) => {

@@ -1,4 +1,6 @@
-/** Starts the command with one kid and exactly what a test gives it, to see what of that the kid has. */
+/**
+ * Starts the CLI with one kid and a fully controlled environment, to test what the kid inherits.
+ */
 
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import type { Test } from 'tap'
@@ -6,20 +8,25 @@ import { isAlive, offspring, signal, until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { socketPath } from '../harness/served.js'
 
-/** What is nobody's business but the kids'. By PATH, `npm run mutants` finds what a test has left. */
+/**
+ * Variables that must reach kids unchanged. `npm run mutants` uses PATH to find leftover processes.
+ */
 export const theirs = { PATH: process.env.PATH ?? '/usr/bin:/bin', LANG: 'C', DATABASE: 'a=b' }
 
 interface Start {
   readonly env: Record<string, string>
-  /** Descriptors it is started with. */
+  /** Extra descriptors that the parent inherits. */
   readonly strays?: readonly number[]
-  /** A shell's redirections. */
+  /** Shell redirections for the parent. */
   readonly redirections?: string
-  /** What the shell does before it turns into the parent. */
+  /** A shell command to run before the parent is exec'd. */
   readonly before?: string
 }
 
-/** Starts the command with one kid and exactly this environment, without tap's hooks; gives its pid and the kid's. */
+/**
+ * Starts the CLI with one kid and exactly this environment, without tap's hooks. Returns the pids
+ * of parent and kid.
+ */
 export async function start(
   t: Test,
   args: readonly string[],
@@ -34,14 +41,14 @@ export async function start(
   const parent = new Run(t, [...args, ...listen], { node: 'sh', flags, inherits })
   closeSync(nothing)
   const { pid } = parent
-  // It has lost the variable by which a run finds what is left.
+  // The parent lacks the variable by which `Run` finds leftover processes.
   t.teardown(() => parent.signal('SIGKILL'))
-  // The launcher sets it last before it turns into the kid.
+  // The launcher sets LISTEN_PID last, just before it execs the kid.
   const launched = (kid: number) => {
     try {
       return environmentOf(kid).LISTEN_PID === `${kid}`
     } catch {
-      // The parent also starts processes that end at once.
+      // The parent also spawns short-lived processes.
       return false
     }
   }
@@ -53,7 +60,7 @@ export async function start(
   return { pid, kid }
 }
 
-/** Ends a parent, and sees that its kid ends. */
+/** Kills the parent and waits for its kid to die. */
 export async function end({ pid, kid }: { pid: number; kid: number }): Promise<void> {
   await signal(pid, 'SIGKILL')
   await until(() => !isAlive(kid), 'the kid to end with its parent')
@@ -64,7 +71,7 @@ export function environmentOf(pid: number): Record<string, string> {
   return Object.fromEntries(entries.map((entry) => entry.split(/=(.*)/s, 2)))
 }
 
-/** What the parent itself puts into the environment of its first kid. */
+/** The variables that the parent sets for its first kid. */
 export function ofProtocol(kid: number): Record<string, string> {
   return {
     PREFORKD_PROTOCOL: '1',

@@ -1,4 +1,7 @@
-/** Programs that listen by themselves take as many connections as they would alone, unless the user has set `slots`. */
+/**
+ * Programs that call `listen()` take as many connections as under plain node, unless `slots` is
+ * set.
+ */
 
 import { bodyOf } from '../clients/http.js'
 import { get } from '../features/http/serving.js'
@@ -6,16 +9,20 @@ import { fixture, withServer } from '../harness/served.js'
 
 const app = fixture('listening/patient.js')
 
-withServer('more event streams than a kid has slots', { app, kids: 1 }, async (t, served) => {
-  const streams = Array.from({ length: 130 }, () => served.client({ send: get('/events') }))
-  for (const stream of streams) t.match(await stream.answered, /^HTTP\/1.1 200 /)
-  t.equal(await bodyOf(served), 'here', 'and others are answered')
-  await served.until(() => served.server.status().kids[0]?.held === 130)
-  t.equal(served.seen('overload').length, 0)
-})
+withServer(
+  'app: serves more event streams than a kid has slots',
+  { app, kids: 1 },
+  async (t, served) => {
+    const streams = Array.from({ length: 130 }, () => served.client({ send: get('/events') }))
+    for (const stream of streams) t.match(await stream.answered, /^HTTP\/1.1 200 /)
+    t.equal(await bodyOf(served), 'here', 'other requests are still served')
+    await served.until(() => served.server.status().kids[0]?.held === 130)
+    t.equal(served.seen('overload').length, 0)
+  },
+)
 
 withServer(
-  'a program that asks itself in more requests than it has slots',
+  'app: can call itself in more requests than it has slots',
   { app, kids: 1 },
   async (t, served) => {
     const all = Array.from({ length: 130 }, () => bodyOf(served, '/asks-itself/130'))
@@ -24,7 +31,7 @@ withServer(
 )
 
 withServer(
-  'more WebSockets than the default of maxDetached',
+  'app: holds more WebSockets than the default maxDetached',
   { app, kids: 1 },
   async (t, served) => {
     const send = get('/', 'Connection: Upgrade\r\nUpgrade: a\r\n')

@@ -1,4 +1,7 @@
-/** Kids that block, hang or are stopped: who finishes, who is killed, and who is served elsewhere meanwhile. */
+/**
+ * Kids with a blocked event loop: which are killed, which finish, and how other clients are served
+ * meanwhile.
+ */
 
 import { bodyOf, Connection } from '../clients/http.js'
 import { pass } from '../harness/processes.js'
@@ -6,13 +9,13 @@ import { fixture, type Served, withServer } from '../harness/served.js'
 
 const program = { app: fixture('listening/computes.js'), kids: 2, readyTimeout: 24_000 } as const
 
-/** The state of a kid as users see it. */
+/** A kid's entry in the public status. */
 function kid(served: Served, pid: number) {
   return served.server.status().kids.find((each) => each.pid === pid)
 }
 
 withServer(
-  'an Express app that loops for ever is killed after hangTimeout, and its client is served elsewhere',
+  'hangTimeout: an Express app in an endless loop is killed, and other kids serve its client',
   {
     ...program,
     hangTimeout: 2_000,
@@ -27,7 +30,7 @@ withServer(
     const lost = kept.ask('/')
     await served.until(() => kid(served, pid)?.state === 'late')
     const blockedSince = kid(served, pid)?.blockedSince ?? 0
-    t.ok(Math.abs(Date.now() - blockedSince) < 25_000, 'the status says since when it is blocked')
+    t.ok(Math.abs(Date.now() - blockedSince) < 25_000, 'the status has blockedSince')
     t.match(await bodyOf(served), /from \d+$/, 'others are served')
     t.match(await served.event('kill'), { reason: 'hangs' })
     t.match((await lost).failed, /^(closed|reset)$/)
@@ -38,7 +41,7 @@ withServer(
 )
 
 withServer(
-  'an Express app that computes for some seconds loses nobody',
+  'an Express app that computes for seconds loses no connections',
   program,
   async (t, served) => {
     const heavy = [1, 2, 3].map(() => bodyOf(served, '/compute'))
@@ -55,7 +58,7 @@ withServer(
 )
 
 withServer(
-  'a kid with one slot that computes for a kept connection is not killed for its order',
+  'a one-slot kid that computes for a keep-alive connection is not killed for a late order',
   { ...program, kids: 1, slots: 1 },
   async (t, served) => {
     const kept = new Connection(served)

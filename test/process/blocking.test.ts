@@ -1,44 +1,48 @@
-/** Blocking handlers: what they can do, and clients and handlers that misbehave; the kid serves on. */
+/** Blocking handlers: their API, and how a kid survives misbehaving clients and handlers. */
 
 import { portOf } from '../clients/tcp.js'
 import { handler, withServer } from '../harness/served.js'
 
 const blocking = { ...handler('blocks-as-told'), blocking: 'on', kids: 1 } as const
 
-withServer('a blocking handler reads, thinks and writes', blocking, async (t, served) => {
-  const lines = await served.ask({ send: 'lines\none\r\ntwo\nthree', halfClose: true })
-  t.strictSame([lines.result, lines.text], ['ok', '[one][two][three]'])
-  t.equal((await served.ask({ send: 'program\n' })).text, 'from a program\n')
-  const client = served.client({ send: 'addresses\n' })
-  await client.connected
-  const { localPort, localAddress } = client.socket
-  const { text } = await client.outcome
-  t.strictSame(JSON.parse(text), {
-    remoteAddress: localAddress,
-    remotePort: localPort,
-    localAddress: '127.0.0.1',
-    localPort: portOf(served),
-  })
-  t.equal((await served.ask({ send: 'resets\n' })).result, 'reset')
-  const several = await Promise.all([1, 2, 3].map(() => served.ask({ send: 'later\n' })))
-  t.strictSame(
-    several.map(({ text }) => text),
-    Array(3).fill('later, 1 at once'),
-    'an asynchronous one serves one connection at a time too',
-  )
-  await served.until(() => served.counters.done === 7)
-  t.equal(served.counters.deaths, 0)
-})
+withServer(
+  'blocking: a handler reads lines, writes, reports addresses and resets',
+  blocking,
+  async (t, served) => {
+    const lines = await served.ask({ send: 'lines\none\r\ntwo\nthree', halfClose: true })
+    t.strictSame([lines.result, lines.text], ['ok', '[one][two][three]'])
+    t.equal((await served.ask({ send: 'program\n' })).text, 'from a program\n')
+    const client = served.client({ send: 'addresses\n' })
+    await client.connected
+    const { localPort, localAddress } = client.socket
+    const { text } = await client.outcome
+    t.strictSame(JSON.parse(text), {
+      remoteAddress: localAddress,
+      remotePort: localPort,
+      localAddress: '127.0.0.1',
+      localPort: portOf(served),
+    })
+    t.equal((await served.ask({ send: 'resets\n' })).result, 'reset')
+    const several = await Promise.all([1, 2, 3].map(() => served.ask({ send: 'later\n' })))
+    t.strictSame(
+      several.map(({ text }) => text),
+      Array(3).fill('later, 1 at once'),
+      'an async handler also serves one connection at a time',
+    )
+    await served.until(() => served.counters.done === 7)
+    t.equal(served.counters.deaths, 0)
+  },
+)
 
 withServer(
-  'with several slots a kid takes a batch of connections, and serves one after another',
+  'blocking: with several slots, a kid accepts a batch and serves it sequentially',
   { ...blocking, slots: 8, connectionTimeout: 2_000, standingOrders: 'off' },
   async (t, served) => {
     const first = served.client({ send: 'lines\n' })
     await served.until(() => served.counters.accepted === 1)
     const rest = Array.from({ length: 20 }, () => served.client({ send: 'later\n' }))
     for (const { connected } of rest) await connected
-    t.equal(served.counters.orders, 1, 'a kid at work gets no order')
+    t.equal(served.counters.orders, 1, 'a busy kid gets no order')
     first.socket.end()
     for (const { outcome } of rest) t.equal((await outcome).text, 'later, 1 at once')
     await served.until(() => served.counters.done === 21)
@@ -47,7 +51,7 @@ withServer(
 )
 
 withServer(
-  'a connection that blocks for too long ends with its kid, and the time of the next begins after it',
+  'blocking: connectionTimeout kills the kid, and counts separately for each connection of a batch',
   {
     ...blocking,
     slots: 8,
@@ -63,13 +67,17 @@ withServer(
     for (const { connected } of waits) await connected
     first.socket.end()
     const said = await Promise.all(waits.map(async ({ outcome }) => (await outcome).text))
-    t.strictSame(said, ['paused', 'paused', 'paused', ''], '600 ms of pauses, none too long')
+    t.strictSame(
+      said,
+      ['paused', 'paused', 'paused', ''],
+      '600 ms of pauses in total, each within the timeout',
+    )
     await served.until(() => served.counters.deaths === 1)
   },
 )
 
 withServer(
-  'behind a proxy, a blocking handler finds the client, and never sees who has no header',
+  'blocking: the handler sees the PROXY addresses, and never a connection without a header',
   { ...blocking, proxyProtocol: 'required', trustedProxies: '127.0.0.1' },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
@@ -94,7 +102,7 @@ withServer(
 )
 
 withServer(
-  'a peer that is not trusted gets nothing from a blocking handler',
+  'blocking: an untrusted proxy gets no response',
   { ...blocking, proxyProtocol: 'required', trustedProxies: '192.0.2.1' },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'

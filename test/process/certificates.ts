@@ -1,4 +1,4 @@
-/** Certificates for tests, made by openssl when they are needed: one takes about 10 ms. */
+/** Generates test certificates on demand with openssl, in about 10 ms each. */
 
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
@@ -9,17 +9,17 @@ import { join } from 'node:path'
 export interface Pair {
   readonly cert: string
   readonly key: string
-  /** The certificate itself, for clients that are to trust it. */
+  /** The certificate's content, for clients that should trust it. */
   readonly pem: string
 }
 
 export interface Wanted {
-  /** The names that it is for; the first is its subject too. */
+  /** Its DNS names. The first is also the subject. */
   readonly names?: readonly string[]
   readonly kind?: 'ec' | 'rsa'
-  /** It was good until 2020. */
+  /** Makes it expire in 2020. */
   readonly hasExpired?: true
-  /** Who signs it; itself if nobody else does. */
+  /** The signing certificate; self-signed by default. */
   readonly by?: Pair
 }
 
@@ -30,7 +30,7 @@ const kinds = {
 
 let made = 0
 
-/** Makes a certificate, with its files in `directory`. */
+/** Creates a certificate and its key in `directory`. */
 export function makeCertificate(directory: string, wanted: Wanted = {}): Pair {
   const { names = ['localhost'], kind = 'ec', hasExpired, by } = wanted
   const file = join(directory, `${++made}`)
@@ -49,7 +49,10 @@ export function makeCertificate(directory: string, wanted: Wanted = {}): Pair {
   return { cert, key, pem: readFileSync(cert, 'utf8') }
 }
 
-/** Writes another end into a certificate; openssl makes none that is in the past. The signature no longer fits. */
+/**
+ * Patches notAfter, because openssl will not issue an expired certificate. This invalidates the
+ * signature.
+ */
 function expire(file: string): void {
   const { raw } = new X509Certificate(readFileSync(file))
   const time = Buffer.from([0x17, 13])

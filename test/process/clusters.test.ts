@@ -13,10 +13,10 @@ interface Told {
 
 const ask = (served: Served, path = '') => jsonOf<Told>(served, `/${path}`)
 
-/** What each kid says that serves, by its number in the cluster. */
+/** The state of each serving kid, sorted by worker id. */
 async function askAll(served: Served, kids: number): Promise<Told[]> {
   const told = new Map<number, Told>()
-  // With `pick: fair`, each has its turn.
+  // With `pick: fair`, the kids take turns.
   for (let i = 0; i < kids * 2; i++) {
     const one = await ask(served)
     told.set(one.id, one)
@@ -24,7 +24,7 @@ async function askAll(served: Served, kids: number): Promise<Told[]> {
   return [...told.values()].sort((a, b) => a.id - b.id)
 }
 
-/** The same, once all have heard something that other processes pass on. */
+/** Repeats `askAll` until every kid has received a relayed message. */
 async function askUntil(
   served: Served,
   kids: number,
@@ -34,7 +34,7 @@ async function askUntil(
   await until(async () => {
     told = await askAll(served, kids)
     return told.length === kids && told.every(hasHeard)
-  }, 'all to have heard it')
+  }, 'all kids to receive the message')
   return told
 }
 
@@ -44,7 +44,7 @@ const fixtures = (name: string) => ({
 })
 
 withServer(
-  'what one kid of a program sends reaches the primary and all others, once',
+  "cluster: a kid's message reaches the primary and every other kid exactly once",
   { ...fixtures('talks'), kids: 3 },
   async (t, served) => {
     const { id } = await ask(served, 'hello')
@@ -71,7 +71,7 @@ withServer(
         [5, false],
         [6, false],
       ],
-      'after a reload its successor is, and no number is given twice',
+      'after a reload the first new kid is the primary, and no id is reused',
     )
   },
 )

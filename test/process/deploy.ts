@@ -1,4 +1,7 @@
-/** A command under a load that does not end while it is reloaded, upgraded and stopped; used by the tests of signals. */
+/**
+ * Helpers that keep the CLI under constant load while it is reloaded, upgraded and stopped by
+ * signals.
+ */
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +13,7 @@ import { shortDirectory } from '../harness/places.js'
 import { isAlive, offspring, pass, until, within } from '../harness/processes.js'
 import { Run, type RunOptions } from '../harness/run.js'
 
-/** A handler that answers with its version and its pid. */
+/** The source of a handler that responds with its version and pid. */
 export function version(name: string): string {
   return `export default (socket) => {
   socket.on('error', () => {})
@@ -18,7 +21,7 @@ export function version(name: string): string {
 }\n`
 }
 
-/** A directory that a server is deployed to; removed after the test. */
+/** A deploy directory, removed after the test. */
 export class Deploy {
   readonly directory: string
   readonly handler: string
@@ -38,7 +41,7 @@ export class Deploy {
   }
 }
 
-/** A command, its heirs, and whoever connects to them. */
+/** A running CLI, including the new parents of its upgrades, and its clients. */
 export class Signalled {
   readonly run: Run
   readonly clients: Clients
@@ -47,28 +50,28 @@ export class Signalled {
     const listen = socket === undefined ? '127.0.0.1:0' : `unix:${socket}`
     this.run = new Run(t, ['--listen', listen, ...args], how)
     this.clients = new Clients(() => placeOf(socket ?? this.run))
-    // A test that fails does not get as far as to end them.
+    // A failing test may never stop them itself.
     t.teardown(() => this.clients.stop())
   }
 
-  /** One that is up. */
+  /** Starts a server and waits until it is ready. */
   static async ready(...args: ConstructorParameters<typeof Signalled>): Promise<Signalled> {
     const server = new Signalled(...args)
     await server.said(/^ready: /)
     return server
   }
 
-  /** Lines of the log that match. */
+  /** The log lines that match. */
   lines(pattern: RegExp): string[] {
     return this.run.lines(pattern)
   }
 
-  /** Settles once so many lines of the log match, of whatever parent. */
+  /** Waits for `count` matching log lines, from any parent. */
   async said(pattern: RegExp, count = 1): Promise<string> {
     return (await this.run.logged(pattern, count)).msg
   }
 
-  /** The pid of the parent that was last ready. */
+  /** The pid of the parent that most recently logged ready. */
   get parent(): number {
     const line = this.lines(/^ready: /).at(-1)
     return Number(/, pid (\d+)/.exec(line ?? '')?.[1])
@@ -78,7 +81,7 @@ export class Signalled {
     return offspring(this.parent)
   }
 
-  /** Settles once there are so many kids. */
+  /** Waits until the parent has `count` kids. */
   async haveKids(count: number): Promise<void> {
     await until(() => this.kids.length === count, `${count} kids`)
   }
@@ -87,18 +90,21 @@ export class Signalled {
     process.kill(pid, name)
   }
 
-  /** One connection: what was answered, or what became of it. */
+  /** Makes one connection, and returns the response or the kind of failure. */
   async ask(): Promise<string> {
     const { result, text } = await new Client(this.clients.address()).outcome
     return result === 'ok' ? text.trim() : result
   }
 
-  /** Settles once all the answers are of a version. */
+  /** Waits until the given version responds. */
   async serves(name: string): Promise<void> {
     await until(async () => (await this.ask()).startsWith(`${name} `), `${name} to be served`)
   }
 
-  /** Stops the last parent gracefully and sees that nothing is left: no process, no file. */
+  /**
+   * Stops the current parent gracefully, and asserts that no client failed and no process or file
+   * is left.
+   */
   async end(t: Test, files: readonly string[] = []): Promise<void> {
     const failed = await this.clients.stop()
     t.same(failed, [], 'no client has failed')
@@ -108,10 +114,10 @@ export class Signalled {
   }
 }
 
-/** Milliseconds between two connections of a client. */
+/** The pause between two connections of a client. */
 const rest = 5
 
-/** Clients that connect again and again, and leave time to the server that reloads meanwhile. */
+/** Clients that reconnect in a loop, pausing so that the server has CPU time to reload. */
 export class Clients {
   readonly address: () => SocketAddress
   readonly ledger = new Ledger<undefined>()
@@ -133,14 +139,14 @@ export class Clients {
     })
   }
 
-  /** Settles once so many more connections have been served. */
+  /** Waits until `count` more connections have ended. */
   async more(count: number): Promise<void> {
     const ended = () => this.ledger.entries.filter(({ became }) => became !== undefined).length
     const goal = ended() + count
     await until(() => ended() >= goal, `${count} more connections`)
   }
 
-  /** Ends it; gives whatever did not end well. */
+  /** Stops the clients and returns their failures. */
   async stop(): Promise<string[]> {
     this.#over = true
     await within(Promise.all(this.#loops), 'clients to end')
@@ -148,14 +154,14 @@ export class Clients {
   }
 }
 
-/** What a pid file says at this moment, or what the one says that an upgrade has put aside. */
+/** Reads a pid file, or the `.old` file to which an upgrade has renamed it. */
 export function pidIn(path: string): number {
-  // A failed upgrade may give the file its name back after the first look and before the second.
+  // A failed upgrade may rename the file back between the first two attempts.
   for (const name of [path, `${path}.old`, path]) {
     try {
       return Number(readFileSync(name, 'latin1'))
     } catch {
-      // Not there: then the other is.
+      // Missing, so try the other name.
     }
   }
   return Number.NaN

@@ -1,22 +1,22 @@
-/** Connections that live on without a slot, in real kids: counted, asked, told to end; run with the other tests. */
+/** Detached connections in real kids: counting, status and termination. */
 
 import { handler, type Served, withServer } from '../harness/served.js'
 
 const setup = { ...handler('detaches'), kids: 1 }
 
-/** A connection that has detached itself under a name. */
+/** Opens a connection and has the handler detach it under a name. */
 async function detach(served: Served, name: string) {
   const client = served.client()
   const { detached } = served.counters
   client.say(`detach ${name}\n`)
   await client.heard(/^ok/)
-  // The client hears of it before the parent does.
+  // The client gets the reply before the parent learns of the detach.
   await served.until(() => served.counters.detached > detached)
   return client
 }
 
 withServer(
-  'a detached connection frees its slot, goes on, is asked for its status and counted',
+  'detach: frees the slot, and the connection stays open, counted and listed',
   setup,
   async (t, served) => {
     const ann = await detach(served, 'ann')
@@ -29,7 +29,7 @@ withServer(
       { kid: 1, id: 2, status: 'talks with bob' },
     ])
     const [once, twice] = await Promise.all([served.server.detached(), served.server.detached()])
-    t.strictSame(once, twice, 'who asks at the same time is told the same')
+    t.strictSame(once, twice, 'concurrent calls get the same result')
     ann.say('still\n')
     await ann.heard(/ok\nok\n/)
     await ann.end()
@@ -43,7 +43,7 @@ withServer(
 )
 
 withServer(
-  'what cannot be detached keeps its slot, and the handler is told why',
+  'detach: throws with the reason if it is not possible, and the slot is kept',
   { ...setup, maxDetached: 1 },
   async (t, served) => {
     const ann = await detach(served, 'ann')
@@ -58,7 +58,7 @@ withServer(
 )
 
 withServer(
-  'at a graceful stop they are told to end, with the reason, and waited for',
+  'detach: a graceful stop calls terminate with the reason, and waits',
   setup,
   async (t, served) => {
     const ann = await detach(served, 'ann')
@@ -69,7 +69,7 @@ withServer(
 )
 
 withServer(
-  'functions of a handler that throw are logged; its connection ends all the same',
+  'detach: errors in status and terminate are logged, and the connection still ends',
   { ...setup, logs: [/^status of a detached/, /^terminate of a detached/] },
   async (t, served) => {
     const ann = await detach(served, 'ann')
@@ -81,7 +81,7 @@ withServer(
   },
 )
 
-withServer('a quick stop drops them', setup, async (t, served) => {
+withServer('detach: a quick stop drops detached connections', setup, async (t, served) => {
   const ann = await detach(served, 'ann')
   await served.server.stop({ graceful: false })
   t.ok(['closed', 'ok', 'reset'].includes((await ann.outcome).result))

@@ -1,4 +1,4 @@
-/** Clients that are far away, in networks of their own, so only as root. */
+/** Clients with a long round trip, simulated with network namespaces. Needs root. */
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -11,7 +11,7 @@ import { findPeer, without } from './peers.js'
 
 const skip = without('unshare', 'nsenter', 'ip', 'python3', 'setpriv') || whyNoNetwork()
 
-/** Why there can be no cable between two networks, or false. */
+/** The reason why network namespaces with a tap device are unavailable, or false. */
 function whyNoNetwork(): string | false {
   const { status, stderr } = spawnSync('unshare', [
     '-n',
@@ -25,27 +25,27 @@ function whyNoNetwork(): string | false {
   return status !== 0 && `no network of its own: ${String(stderr).trim()}`
 }
 
-/** Two networks with a long cable between them. A packet is under way for so many milliseconds. */
+/** Creates two network namespaces, linked with a one-way delay in milliseconds. */
 async function networks(t: Test, delay: number) {
   const distance = ['-n', 'python3', fixture('distance.py'), `${delay}`]
   const network = spawn('unshare', distance, { stdio: ['pipe', 'pipe', 'inherit'] })
   const end = once(network, 'exit')
   t.teardown(() => network.stdin.end())
-  const [far] = await within(once(createInterface(network.stdout), 'line'), 'the network')
+  const [far] = await within(once(createInterface(network.stdout), 'line'), 'the network to start')
   const at = (pid: unknown) => ['-t', `${pid}`, '-n']
   return {
     near: at(network.pid),
     far: at(far),
     async close() {
       network.stdin.end()
-      t.strictSame(await within(end, 'the end of the network'), [0, null])
+      t.strictSame(await within(end, 'the network to stop'), [0, null])
     },
   }
 }
 
 const node = process.execPath
 
-test('an idle connection is kept for longer if its client is near, as a proxy is', {
+test('keep-alive: a local client gets a longer timeout than a remote one', {
   skip,
 }, async (t) => {
   const { near, far, close } = await networks(t, 10)
@@ -65,7 +65,9 @@ test('an idle connection is kept for longer if its client is near, as a proxy is
   await close()
 })
 
-/** Recent kernels refuse a socket filter to such a server, which then keeps clients out in another way. */
+/**
+ * Recent kernels deny a socket filter to such a server, so it keeps new clients out in another way.
+ */
 const unprivileged = ['setpriv', '--bounding-set=-net_admin,-net_raw', '--inh-caps=-all']
 
 for (const [host, who, by] of [
@@ -74,10 +76,10 @@ for (const [host, who, by] of [
   ['0.0.0.0', 'without CAP_NET_ADMIN', unprivileged],
   ['[::]', 'without CAP_NET_ADMIN', unprivileged],
 ] as const) {
-  test(`a stop of ${host} ${who} resets no client that is far away`, { skip }, async (t) => {
+  test(`stop: on ${host} ${who}, no remote client is reset`, { skip }, async (t) => {
     const { near, far, close } = await networks(t, 100)
     const handler = ['--handler', fixture('handlers/waits-for-words.js'), '--kids', '2']
-    // Nobody queues, which would give the others the time that they need.
+    // Avoid a backlog, whose draining would give the handshakes enough time anyway.
     handler.push('--slots', '100')
     const args = [...handler, '--listen', `${host}:8000`, '--control', 'off']
     const run = new Run(t, args, {

@@ -1,4 +1,7 @@
-/** Answers over HTTP/2 that never end: the program hears that its kid must leave, and tells their clients. */
+/**
+ * HTTP/2 responses that never end: a draining kid signals the program, which notifies their
+ * clients.
+ */
 
 import { once } from 'node:events'
 import { connect } from 'node:http2'
@@ -9,19 +12,19 @@ import { fixture, withServer } from '../harness/served.js'
 const app = fixture('listening/endless.js')
 
 for (const [what, path] of [
-  ['the health of a server of gRPC', '/grpc.health.v1.Health/Watch'],
-  ['a subscription on which nothing has passed for some time', '/news'],
+  ['the gRPC health stream', '/grpc.health.v1.Health/Watch'],
+  ['a subscription without recent traffic', '/news'],
 ]) {
   withServer(
-    `clients that watch ${what} hear that it ends`,
+    `stop: clients of ${what} are notified of the shutdown`,
     { app, kids: 1, stopTimeout: 3_600_000 },
     async (t, served) => {
       const session = connect(`http://${served.server.status().listeners[0]?.address}`)
       const stream = session.request({ ':path': path })
-      await within(once(stream, 'response'), 'the answer to begin')
+      await within(once(stream, 'response'), 'the response to start')
       const all = text(stream)
       const stopped = served.server.stop()
-      t.equal(await within(all, 'the news'), 'SERVING NOT_SERVING')
+      t.equal(await within(all, 'the shutdown notice'), 'SERVING NOT_SERVING')
       session.close()
       await within(stopped, 'the server to stop')
     },

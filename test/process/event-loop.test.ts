@@ -1,4 +1,4 @@
-/** Event loop utilization and delay of real kids, as an operator gets them. */
+/** The event loop utilization and delay of real kids, as reported by the admin interface. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -40,7 +40,7 @@ withServer(
 )
 
 withServer(
-  'a blocked kid does not look idle: in a timer, or computing or sleeping in a callback for I/O',
+  'event loop: a kid that blocks in a timer or an I/O callback does not look idle',
   (t) => {
     control = socketPath(t)
     return { ...handler('blocks-its-loop'), kids: 3, control }
@@ -73,7 +73,7 @@ withServer(
       const { length } = (await askAdmin(control, '/samples')).json
       await askUntil(control, '/samples', (samples) => samples.length >= length + count)
     }
-    // The ping of an idle kid, and V8's collector, may each fall into one attempt.
+    // An idle kid's ping and V8's garbage collector may each spoil one attempt.
     let woken = 1
     for (let attempt = 0; attempt < 4 && woken > 0; attempt++) {
       const before = wakeUps()

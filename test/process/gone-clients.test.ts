@@ -1,4 +1,7 @@
-/** What a client that has gone is to a kid: handlers are told, nobody begins to serve it, and it is counted by itself. */
+/**
+ * Clients that disconnect: running handlers are notified, and waiting connections are skipped and
+ * counted.
+ */
 
 import { once } from 'node:events'
 import { bodyOf } from '../clients/http.js'
@@ -15,13 +18,13 @@ function reset(client: Client): Promise<unknown> {
 
 for (const reads of ['no', 'yes']) {
   withServer(
-    `kid.gone tells a handler that ${reads === 'yes' ? 'reads' : 'does not read'} of a reset, and of no half-close`,
+    `kid.gone: aborts on a reset but not a half-close, for a handler that ${reads === 'yes' ? 'reads' : 'does not read'}`,
     { ...handler('stops-for-nobody'), kids: 1, env: { READS: reads } },
     async (t, served) => {
       const stopped = () => served.log.filter(({ msg }) => msg === 'stopped: client gone true')
       const client = served.client({ send: 'hello' })
       await client.heard(/at work/)
-      // The handler's promise is pending, so this is no more than a client that says that it has said all.
+      // The handler's promise is pending, so a half-close only means that the request is complete.
       client.socket.end()
       await pass(2_200)
       t.strictSame(stopped(), [])
@@ -36,11 +39,16 @@ for (const reads of ['no', 'yes']) {
 const drop = (client: Client) => client.drop()
 const app = httpApp('stops-for-nobody')
 for (const [whom, options, words, goes] of [
-  ['a handler that has returned and works on', handler('works-in-the-background'), {}, reset],
-  ['an app whose client resets while it is at work', app, { send: get() }, reset],
-  ['an app whose client ends while it is at work', app, { send: get() }, drop],
+  [
+    'a handler that keeps working after it has returned',
+    handler('works-in-the-background'),
+    {},
+    reset,
+  ],
+  ['an app whose client resets during the request', app, { send: get() }, reset],
+  ['an app whose client closes during the request', app, { send: get() }, drop],
 ] as const) {
-  withServer(`kid.gone tells ${whom}`, { ...options, kids: 1 }, async (t, served) => {
+  withServer(`kid.gone: aborts for ${whom}`, { ...options, kids: 1 }, async (t, served) => {
     const client = served.client(words)
     await client.heard(/at work/)
     await goes(client)
@@ -50,10 +58,10 @@ for (const [whom, options, words, goes] of [
   })
 }
 
-/** A client that ends its side after such a silence, in milliseconds, has given up. */
+/** A client that half-closes this long after its request has given up. */
 const patience = 1_200
 
-/** A client that has sent a request and gives up after a while. */
+/** A client that sends a request and gives up after a while. */
 async function impatient(served: Served, send: string): Promise<Client> {
   const client = served.client({ send })
   await client.connected
@@ -62,11 +70,11 @@ async function impatient(served: Served, send: string): Promise<Client> {
   return client
 }
 
-/** A request that lasts until its client says another byte. */
+/** A request that lasts until its client sends one more byte. */
 const slowly = get('/slow', 'Content-Length: 1\r\n')
 
 withServer(
-  'HTTP: who has reset or given up while it waited is skipped, who waits on is served',
+  'skipGone: HTTP clients that reset or gave up in the backlog are skipped, and the rest are served',
   { ...httpApp('says-what-it-serves'), mayLog: [/^overload /] },
   async (t, served) => {
     const slow = served.client({ send: slowly })
@@ -81,15 +89,15 @@ withServer(
     await slow.heard(/slow$/)
     t.match((await ends).text, /quick$/)
     t.match(await waits, /quick$/)
-    t.equal((await givesUp.outcome).text, '', 'it is closed')
+    t.equal((await givesUp.outcome).text, '', 'the connection is closed without a response')
     await served.until(() => served.counters.skipped === 2)
     t.equal(
       served.seen('skip').reduce((sum, { count }) => sum + count, 0),
       2,
-      'and told',
+      'skip events are emitted',
     )
     const paths = served.log.flatMap(({ msg }) => /^serves (.*)$/.exec(msg)?.[1] ?? [])
-    t.strictSame(paths, ['/slow', '/ended', '/waits'], 'the app has seen nobody else')
+    t.strictSame(paths, ['/slow', '/ended', '/waits'], 'the app saw no other request')
     await slow.drop()
     await served.until(() => served.counters.done === 3)
     await served.counts(t, { accepted: 5, done: 3, skipped: 2, cut: 0, held: 0, lost: 0 })
@@ -99,7 +107,7 @@ withServer(
 for (const skipGone of ['on', 'off'] as const) {
   const skipped = skipGone === 'on' ? 1 : 0
   withServer(
-    `TCP with skipGone ${skipGone}: a client that has reset is ${skipped ? '' : 'not '}skipped, one that has only ended never`,
+    `skipGone ${skipGone}: a TCP client that has reset is ${skipped ? '' : 'not '}skipped, and a half-closed one never is`,
     { ...handler('holds'), kids: 1, skipGone, mayLog: [/^overload /] },
     async (t, served) => {
       const first = served.client()

@@ -1,34 +1,34 @@
-/** Many clients that say something and go, each in one of the ways in which clients do; for tests of what is left of them. */
+/** Runs many clients that send a request and then close in different ways, for leak tests. */
 
 import type { Socket } from 'node:net'
 import { connectTo, placeOf } from '../clients/tcp.js'
 import { within } from '../harness/processes.js'
 import type { Served } from '../harness/served.js'
 
-/** In turns. Who resets at once does not hear an answer. */
+/** Used in rotation. A client that resets at once gets no response. */
 const ways = ['ends', 'ends first', 'resets', 'resets at once', 'stays'] as const
 
 type Way = (typeof ways)[number]
 
-/** How many there are, what each says, and what it must hear. */
+/** The number of clients, the request that each sends, and the expected response. */
 export interface Invitation {
   readonly count: number
   readonly words: string | Uint8Array
   readonly answer: RegExp
 }
 
-/** Those that came. */
+/** The result of a run. */
 export interface Guests {
-  /** What went wrong, one line for each guest. */
+  /** One line per failed client. */
   readonly failures: readonly string[]
-  /** Ends the connections of those who stayed. */
+  /** Closes the connections that were left open. */
   leave(): void
 }
 
-/** So many are there at once, besides those who stay. */
+/** Concurrent clients, not counting those left open. */
 const atOnce = 40
 
-/** Has them all come, and settles when each has been served to the end of the server's side. */
+/** Runs all clients, and settles when the server has ended each connection. */
 export async function receive(served: Served, invitation: Invitation): Promise<Guests> {
   const failures: string[] = []
   const stay: Socket[] = []
@@ -38,12 +38,12 @@ export async function receive(served: Served, invitation: Invitation): Promise<G
       const number = next++
       const way = ways[number % ways.length] as Way
       const { socket, failure } = await come(served, way, invitation)
-      if (failure !== undefined) failures.push(`guest ${number}, who ${way}: ${failure}`)
+      if (failure !== undefined) failures.push(`client ${number}, which ${way}: ${failure}`)
       if (way === 'stays') stay.push(socket)
     }
   }
   const all = Promise.all(Array.from({ length: atOnce }, comeInTurn))
-  await within(all, 'all guests to be served', 25_000)
+  await within(all, 'all clients to be served', 25_000)
   return {
     failures,
     leave() {
@@ -57,7 +57,7 @@ async function come(
   way: Way,
   { words, answer }: Invitation,
 ): Promise<{ socket: Socket; failure: string | undefined }> {
-  // Half open, so that none ends its side but as it is told here.
+  // allowHalfOpen, so that a client ends its side only when its close mode says so.
   const socket = connectTo(placeOf(served), { allowHalfOpen: true })
   let text = ''
   let error: string | undefined
@@ -72,9 +72,9 @@ async function come(
   socket.write(words)
   if (way === 'ends first') socket.end()
   if (way === 'resets at once') socket.once('connect', () => socket.resetAndDestroy())
-  await within(over, `a guest who ${way} to be served; it heard ${JSON.stringify(text)}`)
+  await within(over, `a client that ${way} to be served; it received ${JSON.stringify(text)}`)
   if (way === 'ends') socket.end()
   if (way === 'resets at once') return { socket, failure: undefined }
-  const wrong = answer.test(text) ? undefined : `heard ${JSON.stringify(text)}`
+  const wrong = answer.test(text) ? undefined : `received ${JSON.stringify(text)}`
   return { socket, failure: error ?? wrong }
 }

@@ -1,4 +1,4 @@
-/** What a handler can do and fail to do, and what its clients and the server see of it. */
+/** Socket handlers in real kids: failures, the `kid` API, hooks and module formats. */
 
 import { createRequire } from 'node:module'
 import { within } from '../harness/processes.js'
@@ -6,7 +6,7 @@ import { fixture, handler, withNewServer, withServer } from '../harness/served.j
 
 for (const [name, message] of Object.entries({ throws: 'I throw', rejects: 'I reject' })) {
   withServer(
-    `a handler that ${name} costs its own connection, and its kid goes on`,
+    `a handler that ${name} loses only its own connection, and the kid continues`,
     { ...handler(name), kids: 1, logs: [/^the handler failed; its connection is closed$/] },
     async (t, served) => {
       const { result } = await served.ask({ send: 'hello' })
@@ -20,7 +20,7 @@ for (const [name, message] of Object.entries({ throws: 'I throw', rejects: 'I re
 }
 
 withServer(
-  'a function for HTTP requests that was started without the protocol is told of it',
+  'an HTTP handler that is run without --protocol http gets a hint in the log',
   {
     ...handler('takes-requests'),
     kids: 1,
@@ -33,7 +33,7 @@ withServer(
 )
 
 withServer(
-  'an uncaught exception ends the kid, is in the log, and another kid takes its place',
+  'an uncaught exception is logged, and its kid is replaced',
   {
     ...handler('throws-later'),
     kids: 1,
@@ -54,7 +54,7 @@ withServer(
 )
 
 withServer(
-  'what a handler returns must settle before its slot is free',
+  "a slot is freed only when the handler's promise settles",
   {
     ...handler('never-settles'),
     kids: 2,
@@ -72,13 +72,13 @@ withServer(
     t.strictSame(
       losses.map(({ level }) => level),
       [30, 30],
-      'what a quick stop costs was asked for: no error, not even of the last kid',
+      'losses in a quick stop are logged as info, even for the last kid',
     )
   },
 )
 
 withNewServer(
-  'a handler can stop the whole server gracefully: who is queued is served, who is held is finished',
+  'kid.shutdown: a graceful stop finishes active and queued connections',
   { ...handler('shuts-down'), kids: 1 },
   async (t, served) => {
     await served.server.start()
@@ -97,7 +97,7 @@ withNewServer(
 )
 
 withServer(
-  'a handler can stop the whole server at once',
+  'kid.shutdown: with now, the server stops immediately',
   { ...handler('shuts-down'), kids: 2 },
   async (t, served) => {
     const held = served.client()
@@ -106,20 +106,20 @@ withServer(
     t.ok(['closed', 'reset'].includes((await held.outcome).result))
     await within(served.server.closed, 'the server to stop')
     t.strictSame(served.counters.kills, {})
-    // The asker's own connection may have been complete or not.
-    t.ok([1, 2].includes(served.counters.lost), 'whoever was held is lost')
+    // The connection that requested the stop may or may not have completed.
+    t.ok([1, 2].includes(served.counters.lost), 'active connections count as lost')
   },
 )
 
 withServer(
-  'a kid that asks to be replaced finishes its connection first',
+  'kid.recycle: the kid finishes its connection before it is replaced',
   { ...handler('recycles'), kids: 1 },
   async (t, served) => {
     const pids = []
     for (let i = 1; i <= 3; i++) {
       const { result, text } = await served.ask()
       t.equal(result, 'ok')
-      t.match(text, / true\n$/, 'its signal says that it drains')
+      t.match(text, / true\n$/, 'kid.signal is aborted')
       pids.push(text)
       t.match(await served.event('gone', ({ kid }) => kid === i), { code: 0, signal: null })
     }
@@ -130,7 +130,7 @@ withServer(
 )
 
 withServer(
-  'a label is on the scoreboard, fit for a line, and gone with its connection',
+  'kid.label: is sanitized, shown in the status, and cleared with its connection',
   { ...handler('labels'), kids: 1 },
   async (t, served) => {
     const client = served.client()
@@ -147,7 +147,7 @@ withServer(
 )
 
 withServer(
-  'what a kid logs, prints and complains of is in the log under its number',
+  "a kid's log, stdout and stderr appear in the server log with its number",
   {
     ...handler('logs'),
     listen: ['web=127.0.0.1:0', '127.0.0.1:0'],
@@ -189,12 +189,12 @@ withServer(
     const { cache } = createRequire(import.meta.url)
     t.notOk(fixture('handlers/commonjs.cjs') in cache)
     await import(fixture('handlers/commonjs.cjs'))
-    t.ok(fixture('handlers/commonjs.cjs') in cache, 'which would show there')
+    t.ok(fixture('handlers/commonjs.cjs') in cache, 'a loaded module would appear in the cache')
   },
 )
 
 withServer(
-  'a handler may be a CommonJS module with a default by name',
+  'a handler may be a CommonJS module with exports.default',
   { handler: fixture('handlers/commonjs-named.cjs'), kids: 1 },
   async (t, served) => {
     t.match(await served.ask(), { result: 'ok' })

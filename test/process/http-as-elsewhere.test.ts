@@ -1,4 +1,7 @@
-/** HTTP in real kids, where a server that listens by itself would do no other: what apps set, what clients offer, how requests come. */
+/**
+ * HTTP in real kids behaves as on a listening server: keep-alive, Upgrade headers and raw socket
+ * access.
+ */
 
 import { ask } from '../clients/http.js'
 import { get } from '../features/http/serving.js'
@@ -6,13 +9,13 @@ import { pass } from '../harness/processes.js'
 import { withServer } from '../harness/served.js'
 import { httpApp } from './usual.js'
 
-/** Whether Node.js reads the body of a request that offers another protocol. */
+/** Whether Node's parser reads the body of an Upgrade request. */
 const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26
 
 const closes = 'Connection: close\r\n'
 
 withServer(
-  'a function has no keepAliveTimeout of its own, and a proxy near by is to close the connection',
+  'keep-alive: an exported function gets the long timeout for local proxies',
   httpApp('whence'),
   async (t, served) => {
     const { headers } = await ask(served, { path: '/', headers: { Connection: 'keep-alive' } })
@@ -21,21 +24,27 @@ withServer(
 )
 
 withServer(
-  'an offer of HTTP/2 is ignored, with upgrade exported',
+  'an h2c Upgrade is ignored even if the module exports upgrade',
   httpApp('repeats'),
   async (t, served) => {
     const offer =
       'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n'
     const head = `POST /it HTTP/1.1\r\nHost: a\r\n${offer}Content-Length: 8\r\n\r\n`
     const answer = /POST \/it 1\.1 upgrade undefined \[the body\]/
-    await t.test('with a body in the same packet, and a request behind it', async (t) => {
-      const { text } = await served.ask({ send: `${head}the body${get('/next', closes)}` })
-      t.match(text, answer)
-      t.match(text, /GET \/next 1\.1 upgrade undefined \[\]$/)
-    })
-    await t.test('with a body that comes bit by bit', async (t) => {
+    await t.test(
+      'h2c Upgrade: body in the same packet, followed by a pipelined request',
+      async (t) => {
+        const { text } = await served.ask({ send: `${head}the body${get('/next', closes)}` })
+        t.match(text, answer)
+        t.match(text, /GET \/next 1\.1 upgrade undefined \[\]$/)
+      },
+    )
+    await t.test('h2c Upgrade: body that arrives in pieces', async (t) => {
       const client = served.client({ send: head })
-      await served.until(() => served.server.status().kids[0]?.held === 1, 'its request')
+      await served.until(
+        () => served.server.status().kids[0]?.held === 1,
+        'the request to take a slot',
+      )
       for (const bit of ['the', ' bo', 'dy']) {
         client.say(bit)
         await pass(10)
@@ -44,21 +53,24 @@ withServer(
       client.say(get('/again', closes))
       t.match((await client.outcome).text, /GET \/again 1\.1 upgrade undefined \[\]$/)
     })
-    await t.test('with a request behind the last bit of a body', async (t) => {
+    await t.test('h2c Upgrade: pipelined request after the last piece of the body', async (t) => {
       const client = served.client({ send: `${head}the` })
-      await served.until(() => served.server.status().kids[0]?.held === 1, 'its request')
+      await served.until(
+        () => served.server.status().kids[0]?.held === 1,
+        'the request to take a slot',
+      )
       await pass(10)
       client.say(` body${get('/lost')}`)
       await pass(10)
       client.say(get('/next', closes))
       const { text } = await client.outcome
       t.match(text, answer)
-      // Either each request is answered, or the client hears that it must send the others again.
+      // Either every request is answered, or `Connection: close` makes the client resend the rest.
       const all = /\[the body\].*GET \/lost .*GET \/next /s
       const one = /^HTTP\/1\.1 200 OK\r\n([^\r]+\r\n)*Connection: close\r\n.*\[the body\]$/s
       t.match(text, parsesBodies ? one : all)
     })
-    await t.test('with a body in chunks', async (t) => {
+    await t.test('h2c Upgrade: chunked body', async (t) => {
       const chunked = head.replace('Content-Length: 8', 'Transfer-Encoding: chunked')
       const client = served.client({ send: chunked })
       client.say('4\r\nthe \r\n')
@@ -70,7 +82,7 @@ withServer(
 )
 
 withServer(
-  'an upgrade that the module declines, by returning false, is answered as a plain request',
+  'an Upgrade that the module declines is served as an ordinary request',
   httpApp('repeats'),
   async (t, served) => {
     const offer = 'Connection: Upgrade\r\nUpgrade: chess\r\n'
@@ -89,7 +101,7 @@ withServer(
 )
 
 withServer(
-  'a listener for data on the socket of a request hears its body',
+  "a data listener on a request's socket receives the body",
   httpApp('repeats'),
   async (t, served) => {
     const client = served.client()

@@ -1,4 +1,7 @@
-/** HTTP in real kids: with curl, ab, wrk and nginx, keep-alive that starves nobody, drain, upgrade, and what is no app. */
+/**
+ * HTTP in real kids: curl, ab, wrk and nginx as clients, keep-alive fairness, draining and
+ * upgrades.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,15 +16,18 @@ import { fixture, type Served, withServer } from '../harness/served.js'
 import { nginxConfig, startPeer, without } from './peers.js'
 import { httpApp } from './usual.js'
 
-/** Longer than any test may take; and where there are more clients than slots, the log may say so. */
+/**
+ * A keep-alive timeout beyond any test's length. Overload may be logged when clients outnumber
+ * slots.
+ */
 const forLong = { keepAliveTimeout: '10m', mayLog: [/^overload /] } as const
 
-/** Whether a kid has its listener. It has heard of a stop once it has closed that. */
+/** Whether a kid still holds its listener, which it closes when it starts to drain. */
 function hasListener(pid: number | undefined): boolean {
   return descriptorsOf(pid).some((open) => open.startsWith('3 -> '))
 }
 
-/** So many connections that have had an answer and are kept. */
+/** Opens `count` keep-alive connections that have each had one response. */
 async function kept(served: Served, count: number): Promise<Connection[]> {
   const connections = Array.from({ length: count }, () => new Connection(served))
   await Promise.all(connections.map((connection) => connection.ask()))
@@ -29,22 +35,22 @@ async function kept(served: Served, count: number): Promise<Connection[]> {
   return connections
 }
 
-/** Asserts that the next request of a connection is answered, as its last. */
+/** Asserts that the connection's next request is answered with `Connection: close`. */
 async function asksLast(t: Test, connection: Connection): Promise<void> {
   const last = { status: 200, headers: { connection: 'close' }, text: /./, failed: undefined }
   t.match(await connection.ask(), last)
   await within(connection.closed, 'the server to end the connection')
 }
 
-/** All that a program says, run to its end. */
+/** Runs a program to completion and returns its output. */
 async function run(t: Test, name: string, ...args: string[]): Promise<string> {
   const peer = startPeer(t, name, args)
   const code = await within(peer.ended, `${name} to end`, 20_000)
-  t.equal(code, 0, `${name} ends well`, code === 0 ? {} : { said: peer.lastWords })
+  t.equal(code, 0, `${name} exits with 0`, code === 0 ? {} : { said: peer.lastWords })
   return peer.stdout + peer.stderr
 }
 
-/** nginx, which keeps connections to the server alive; the path of its socket. */
+/** Starts nginx with keep-alive to the server, and returns the path of its socket. */
 async function nginx(t: Test, served: Served): Promise<string> {
   const directory = shortDirectory(t)
   const front = join(directory, 'front')
@@ -60,66 +66,87 @@ async function nginx(t: Test, served: Served): Promise<string> {
   return front
 }
 
-withServer('an Express app', { ...httpApp('express'), ...forLong, kids: 2 }, async (t, served) => {
-  const url = `http://127.0.0.1:${portOf(served)}/`
+withServer(
+  'HTTP: an Express app serves real clients',
+  { ...httpApp('express'), ...forLong, kids: 2 },
+  async (t, served) => {
+    const url = `http://127.0.0.1:${portOf(served)}/`
 
-  await t.test('curl is kept alive', { skip: without('curl') }, async (t) => {
-    const args = ['-s', '-S', '-m', '10', '-w', '|%{http_code} %{num_connects}|']
-    const said = await run(t, 'curl', ...args, url, url, `${url}fails`)
-    t.match(said, /^(express of kid \d)\|200 1\|\1\|200 0\|express has caught it\|500 0\|$/)
-    const body = 'x'.repeat(60_000)
-    const type = ['-H', 'Content-Type: text/plain', '-H', 'Expect: 100-continue']
-    t.match(await run(t, 'curl', ...args, ...type, '-d', body, url), `${body}|200 1|`)
-  })
+    await t.test('Express: curl reuses its connection', { skip: without('curl') }, async (t) => {
+      const args = ['-s', '-S', '-m', '10', '-w', '|%{http_code} %{num_connects}|']
+      const said = await run(t, 'curl', ...args, url, url, `${url}fails`)
+      t.match(said, /^(express of kid \d)\|200 1\|\1\|200 0\|express has caught it\|500 0\|$/)
+      const body = 'x'.repeat(60_000)
+      const type = ['-H', 'Content-Type: text/plain', '-H', 'Expect: 100-continue']
+      t.match(await run(t, 'curl', ...args, ...type, '-d', body, url), `${body}|200 1|`)
+    })
 
-  await t.test('ab, with keep-alive and without', { skip: without('ab') }, async (t) => {
-    const patient = ['-q', '-l', '-r', '-s', '10']
-    for (const keepAlive of [[], ['-k']]) {
-      // More clients than slots: keep-alive or not, every one of them gets on.
-      const said = await run(t, 'ab', ...patient, ...keepAlive, '-n', '150', '-c', '6', url)
-      t.match(said, /Complete requests: +150\n/)
-      // It sends its next request without a look at the connection, which never ends unannounced.
-      t.match(said, /Failed requests: +0\n/)
-      t.notMatch(said, /Non-2xx/)
-    }
-  })
-
-  await t.test('wrk', { skip: without('wrk') }, async (t) => {
-    const said = await run(t, 'wrk', '-d', '1', '-c', '6', '-t', '1', '--timeout', '10', url)
-    t.match(said, /^ +\d\d+ requests in /m)
-    t.notMatch(said, /Non-2xx|timeout [1-9]/)
-  })
-
-  await t.test('nginx, which keeps connections', { skip: without('nginx', 'curl') }, async (t) => {
-    const front = await nginx(t, served)
-    const before = served.counters.accepted
-    const args = ['-s', '-S', '-m', '10', '--unix-socket', front, '-w', '|%{http_code}|']
-    const said = await run(t, 'curl', ...args, ...Array<string>(20).fill('http://a/'))
-    t.match(said, /^(express of kid \d\|200\|){20}$/)
-    // Those of wrk that nobody was served on any more may still come.
-    t.ok(served.counters.accepted - before < 15, 'they are fewer than requests')
-    const many = Array.from({ length: 6 }, () =>
-      run(t, 'curl', ...args, ...Array<string>(10).fill('http://a/')),
+    await t.test(
+      'Express: ab succeeds with and without keep-alive',
+      { skip: without('ab') },
+      async (t) => {
+        const patient = ['-q', '-l', '-r', '-s', '10']
+        for (const keepAlive of [[], ['-k']]) {
+          // More clients than slots: with or without keep-alive, none may starve.
+          const said = await run(t, 'ab', ...patient, ...keepAlive, '-n', '150', '-c', '6', url)
+          t.match(said, /Complete requests: +150\n/)
+          // ab sends its next request without checking the connection, so any unannounced close would
+          // fail it.
+          t.match(said, /Failed requests: +0\n/)
+          t.notMatch(said, /Non-2xx/)
+        }
+      },
     )
-    for (const each of await Promise.all(many)) t.match(each, /^(express of kid \d\|200\|){10}$/)
-  })
-  t.equal(served.counters.deaths, 0)
-})
+
+    await t.test('Express: wrk gets no errors or timeouts', { skip: without('wrk') }, async (t) => {
+      const said = await run(t, 'wrk', '-d', '1', '-c', '6', '-t', '1', '--timeout', '10', url)
+      t.match(said, /^ +\d\d+ requests in /m)
+      t.notMatch(said, /Non-2xx|timeout [1-9]/)
+    })
+
+    await t.test(
+      'Express: nginx reuses its upstream connections',
+      { skip: without('nginx', 'curl') },
+      async (t) => {
+        const front = await nginx(t, served)
+        const before = served.counters.accepted
+        const args = ['-s', '-S', '-m', '10', '--unix-socket', front, '-w', '|%{http_code}|']
+        const said = await run(t, 'curl', ...args, ...Array<string>(20).fill('http://a/'))
+        t.match(said, /^(express of kid \d\|200\|){20}$/)
+        // Connections that wrk left in the backlog may still be accepted.
+        t.ok(served.counters.accepted - before < 15, 'fewer connections than requests')
+        const many = Array.from({ length: 6 }, () =>
+          run(t, 'curl', ...args, ...Array<string>(10).fill('http://a/')),
+        )
+        for (const each of await Promise.all(many))
+          t.match(each, /^(express of kid \d\|200\|){10}$/)
+      },
+    )
+    t.equal(served.counters.deaths, 0)
+  },
+)
 
 for (const [who, options] of [
   ['an HTTP app', { ...httpApp('whence'), ...forLong }],
-  ['a program that listens', { app: fixture('listening/closes.cjs'), env: { PORT: '8000' } }],
+  [
+    'a program that calls listen()',
+    { app: fixture('listening/closes.cjs'), env: { PORT: '8000' } },
+  ],
 ] as const) {
   for (const signals of [false, true]) {
-    const how = signals ? ', also if its kids get SIGTERM themselves' : ''
+    const how = signals ? ', even if its kids get SIGTERM directly' : ''
     withServer(
-      `in a stop of ${who}, a request that is on its way is served${how}`,
-      // The successor of a kid with a signal of its own may still be starting, which a busy machine makes slow.
+      `stop of ${who}: a request in flight is served${how}`,
+      // A signalled kid is replaced, and on a loaded machine its replacement may still be starting.
       { ...options, kids: 1, mayLog: [/^killed kid 2: stop timeout/] },
       async (t, served) => {
         const connections = await kept(served, 3)
         await served.until(() => served.server.status().kids[0]?.parked === 3)
-        t.match(served.server.status().kids, [{ state: 'idle', held: 0 }], 'they take no slot')
+        t.match(
+          served.server.status().kids,
+          [{ state: 'idle', held: 0 }],
+          'idle connections hold no slot',
+        )
         const pid = served.pid(1) as number
         const stopped = served.server.stop()
         if (signals) process.kill(pid, 'SIGTERM')
@@ -131,16 +158,16 @@ for (const [who, options] of [
     )
   }
   withServer(
-    `a stop of ${who} waits 1 s for idle connections`,
+    `stop of ${who}: waits 1 s for idle connections`,
     { ...options, kids: undefined },
     async (t, served) => {
       const idle = await kept(served, 10)
       const begun = fairNow()
       await served.server.stop()
       const lasted = fairNow() - begun
-      // The shortest grace is 5 s.
+      // Any other grace period would be at least 5 s.
       t.ok(lasted < 4_000, `the stop lasted ${lasted.toFixed()} ms`)
-      await within(Promise.all(idle.map(({ closed }) => closed)), 'their ends')
+      await within(Promise.all(idle.map(({ closed }) => closed)), 'the connections to close')
       t.ok(
         idle.every(({ socket }) => socket.errored === null),
         'none was reset',
@@ -151,7 +178,7 @@ for (const [who, options] of [
 }
 
 withServer(
-  'a reload keeps idle connections until they have been told, and the new kids serve meanwhile',
+  'reload: an idle connection stays open until its next response, while new kids serve',
   { ...httpApp('whence'), ...forLong },
   async (t, served) => {
     const idle = new Connection(served)
@@ -165,7 +192,7 @@ withServer(
 )
 
 withServer(
-  'a kid that dies loses its idle connections, which is told apart',
+  "a dead kid's idle connections are counted separately as lostIdle",
   {
     ...httpApp('whence'),
     ...forLong,
@@ -177,17 +204,17 @@ withServer(
     process.kill(served.pid(1) as number, 'SIGKILL')
     await served.event('lost')
     await served.counts(t, { accepted: 2, done: 0, lost: 2, lostIdle: 2 })
-    for (const { closed } of connections) await within(closed, 'its end')
+    for (const { closed } of connections) await within(closed, 'the connection to close')
   },
 )
 
 withServer(
-  'a client that never pauses lets others in',
+  'keep-alive: a client that never pauses does not starve others',
   { ...httpApp('fastify'), ...forLong },
   async (t, served) => {
     let asked = 0
     let stopped = false
-    // One client after the other as long as connections are closed; each asks again as soon as it is answered.
+    // Sends back-to-back requests, and reconnects whenever its connection is closed.
     const greedy = (async () => {
       while (!stopped && asked < 100_000) {
         const connection = new Connection(served)
@@ -205,7 +232,7 @@ withServer(
 )
 
 withServer(
-  'an upgraded connection that is detached frees its slot, and is told to end',
+  'detach: an upgraded connection frees its slot and is terminated on stop',
   httpApp('detaches'),
   async (t, served) => {
     const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n'
@@ -222,7 +249,7 @@ withServer(
 )
 
 withServer(
-  'behind a proxy that says whose connection it is',
+  'HTTP behind the PROXY protocol: client address and timeouts',
   { ...httpApp('whence'), proxyProtocol: 'required', headersTimeout: 200, firstByteTimeout: 200 },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n'
@@ -231,14 +258,18 @@ withServer(
     })
     t.equal(count(text, /192\.0\.2\.1/), 3)
     t.match((await served.ask({ send: `${header}GET /` })).text, /^HTTP\/1\.1 408 /)
-    t.equal((await served.ask({ send: header })).result, 'closed', 'a header is no request')
+    t.equal(
+      (await served.ask({ send: header })).result,
+      'closed',
+      'a PROXY header alone is not a request',
+    )
   },
 )
 
 const follows = Number(process.versions.node.split('.')[0]) >= 24
 
 withServer(
-  'the log names the request whose error has ended the kid, not its neighbours',
+  'the log names the request whose error crashed the kid, not concurrent ones',
   {
     ...httpApp('does-as-told'),
     slots: 30,
@@ -248,13 +279,13 @@ withServer(
         : /^kid 1 ended with exit code 1, at: GET \/wait/,
       /^kid 1 died: 21 connections lost/,
     ],
-    // The trace.
+    // The stack trace.
     mayLog: [/./],
   },
   async (t, served) => {
     const waiting = Array.from({ length: 20 }, () => ask(served, '/wait'))
     await served.until(() => served.counters.accepted === 20)
-    // The second request of a connection.
+    // Throw in the second request of a connection.
     const connection = new Connection(served)
     await connection.ask('/')
     await Promise.all([connection.ask('/throw'), served.event('gone'), ...waiting])

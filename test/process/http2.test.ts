@@ -1,4 +1,7 @@
-/** Requests of HTTP/2: each needs a slot, however many a client sends at the same time, and has the limits of HTTP/1. */
+/**
+ * Each HTTP/2 request needs a slot, however many a client multiplexes, and has the same timeouts as
+ * in HTTP/1.
+ */
 
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2'
@@ -9,25 +12,25 @@ import { httpApp } from './usual.js'
 
 const options = httpApp('counts-requests')
 
-/** The body of an answer, or its status if that is not 200. */
+/** Returns the response body, or the status if it is not 200. */
 async function ask(session: ClientHttp2Session, path: string, method = 'GET'): Promise<string> {
   const stream = session.request({ ':path': path, ':method': method })
   const [{ ':status': status }] = (await within(once(stream, 'response'), 'an answer')) as [
     OutgoingHttpHeaders,
   ]
-  const body = await within(text(stream), 'its end')
+  const body = await within(text(stream), 'the end of the body')
   return status === 200 ? body : `${status}`
 }
 
 withServer(
-  'an app has no more requests at once than slots, and each client has its turn',
+  'HTTP/2: concurrent requests never exceed the slots, and clients take turns',
   { ...options, slots: 2 },
   async (t, served) => {
     const kid = () => served.server.status().kids[0]
     const [busy, other] = [connect(served.server.url), connect(served.server.url)]
     const order: string[] = []
     const first = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
-    await served.until(() => kid()?.held === 1, 'the first to begin')
+    await served.until(() => kid()?.held === 1, 'the first requests to start')
     const all = Array.from({ length: 8 }, async () => order.push(await ask(busy, '/30')))
     all.push(ask(other, '/29').then((path) => order.push(path)))
     await served.until(() => kid()?.waiting === 1, 'the other client to wait')
@@ -39,57 +42,64 @@ withServer(
 
     const endless = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
     const withdrawn = busy.request({ ':path': '/0' })
-    await served.until(() => kid()?.held === 1, 'them to begin')
+    await served.until(() => kid()?.held === 1, 'the requests to start')
     const next = ask(other, '/1')
     const newcomer = connect(served.server.url)
     const newest = ask(newcomer, '/2')
-    await served.until(() => kid()?.parked === 2 && kid()?.waiting !== 0, 'both to wait')
+    await served.until(() => kid()?.parked === 2 && kid()?.waiting !== 0, 'both clients to wait')
     withdrawn.close()
     for (const stream of endless) stream.close()
-    t.strictSame(await Promise.all([next, newest]), ['/1', '/2'], 'although the kid was full')
+    t.strictSame(
+      await Promise.all([next, newest]),
+      ['/1', '/2'],
+      'both are served although the kid was full',
+    )
     t.equal(await ask(other, '/most'), '2')
     await served.until(() => kid()?.held === 0, 'all slots to be free')
 
     for (let i = 0; i < 3; i++) busy.request({ ':path': '/never' }).on('error', () => {})
-    await served.until(() => kid()?.held === 1, 'them to begin')
+    await served.until(() => kid()?.held === 1, 'the requests to start')
     const late = ask(other, '/3')
-    await served.until(() => kid()?.waiting === 1, 'it to wait')
+    await served.until(() => kid()?.waiting === 1, 'the request to wait')
     busy.destroy()
-    t.equal(await late, '/3', 'a client that goes gives back all its slots')
+    t.equal(await late, '/3', 'a client that disconnects releases all its slots')
     for (const session of [other, newcomer]) session.destroy()
   },
 )
 
 withServer(
-  'a request of HTTP/2 that is too slow ends alone',
+  'HTTP/2: a request that times out does not affect its connection',
   { ...options, slots: 4, requestTimeout: 200, sendTimeout: 200, connectionTimeout: 2000 },
   async (t, { server }) => {
     const session = connect(server.url)
     const stuck = session.request({ ':path': '/much' })
     const [error] = await Promise.all([
-      within(once(stuck, 'error'), 'the end of a response that nobody takes'),
+      within(once(stuck, 'error'), 'the unread response to be reset'),
       ask(session, '/body', 'POST').then((answer) => t.equal(answer, '408')),
       ask(session, '/never').then((answer) => t.equal(answer, '503')),
     ])
     t.match(error, [{ code: 'ERR_HTTP2_STREAM_ERROR' }])
-    t.equal(await ask(session, '/1'), '/1', 'the connection goes on')
+    t.equal(await ask(session, '/1'), '/1', 'the connection is still usable')
     session.destroy()
   },
 )
 
 withServer(
-  'a client of HTTP/2 is told to go if the kid keeps as many others as it may',
+  'HTTP/2: a client gets GOAWAY when the kid is at maxParked',
   { ...options, maxParked: 1, keepAliveTimeout: '10m' },
   async (t, served) => {
     const kept = connect(served.server.url)
     await ask(kept, '/0')
-    await served.until(() => served.server.status().kids[0]?.parked === 1, 'it to be parked')
+    await served.until(
+      () => served.server.status().kids[0]?.parked === 1,
+      'the connection to be parked',
+    )
     const next = connect(served.server.url)
     const goodbye = once(next, 'goaway')
-    // While it is at work, no connection is too many.
+    // An active connection does not count against the limit.
     const stream = next.request({ ':path': '/never' })
-    await within(goodbye, 'the goodbye')
-    t.notOk(stream.closed, 'its request goes on')
+    await within(goodbye, 'the GOAWAY frame')
+    t.notOk(stream.closed, 'the running request continues')
     for (const session of [kept, next]) session.destroy()
   },
 )

@@ -1,4 +1,4 @@
-/** Whom kids run as: real processes, looked at in /proc, and what they say when they try to get back. */
+/** The user that kids run as, checked in /proc and by trying to regain root. */
 
 import { spawnSync } from 'node:child_process'
 import { statSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { fixture, handler, type Served, type ServerOptions, withServer } from '.
 import { noOtherUser, userNobody } from './another-user.js'
 import { withServerUnless } from './usual.js'
 
-/** What the fixture `tells-what-it-has` tells. */
+/** The output of the fixture `tells-what-it-has`. */
 interface Has {
   readonly status: string
   readonly env: Record<string, string>
@@ -33,7 +33,7 @@ function asRoot(
   withServerUnless(skip, title, { startKids: 1, ...options }, body)
 }
 
-/** A line of /proc/PID/status in words. */
+/** The fields of one line in /proc/PID/status. */
 function wordsOf(status: string, name: string): string[] {
   const line = new RegExp(`^${name}:(.*)$`, 'm').exec(status)?.[1] ?? ''
   return line.trim().split(/\s+/).filter(Boolean)
@@ -65,7 +65,7 @@ async function ask(served: Served): Promise<Has> {
 const tells = handler('tells-what-it-has')
 
 asRoot(
-  'kids run as the user, in the groups of the user, and cannot get back',
+  "user: kids run with the user's ids and groups, and cannot regain root",
   { ...tells, user: 'nobody' },
   async (t, served) => {
     const { status, tries, program } = await ask(served)
@@ -77,11 +77,11 @@ asRoot(
 )
 
 asRoot(
-  'with user, no process of that user can trace a kid or read its memory, and there is no core file',
+  'user: kids are not dumpable, so that user cannot read their memory',
   { ...handler('says-its-pid'), user: 'nobody' },
   async (t, served) => {
     const [kid = 0] = served.living
-    // What the kernel gives to root belongs to nobody else's eyes.
+    // The /proc files of a non-dumpable process belong to root.
     t.equal(statSync(`/proc/${kid}/environ`).uid, 0)
     const as = { uid: nobody, gid: nobodysGroup, encoding: 'utf8' } as const
     const look = spawnSync('cat', [`/proc/${kid}/environ`], { ...as, env: { PATH: '/bin' } })
@@ -91,7 +91,7 @@ asRoot(
 )
 
 asRoot(
-  'kids of another user may not stop the server, by asking or by exit code 125',
+  'user: kids cannot stop the server with kid.shutdown or exit code 125',
   {
     ...handler('shuts-down'),
     user: 'nobody',
@@ -106,15 +106,15 @@ asRoot(
     await served.ask({ send: '125' })
     await served.event('gone', ({ code }) => code === 125)
     await served.event('idle', ({ kid }) => kid !== 1)
-    t.equal((await served.ask({ send: 'now' })).text, 'asked\n', 'it serves on')
+    t.equal((await served.ask({ send: 'now' })).text, 'asked\n', 'the server keeps serving')
     const asked = served.log.filter(({ msg }) => msg.startsWith('kid 1 asks'))
-    t.equal(asked.length, 2, 'one line for each thing it asked for')
+    t.equal(asked.length, 2, 'one log line per kind of request')
     t.equal(served.server.status().phase, 'running')
   },
 )
 
 asRoot(
-  'but those that were allowed to may',
+  'kidShutdown on: kids of another user can stop the server',
   { ...handler('shuts-down'), user: 'nobody', kidShutdown: 'on' },
   async (t, served) => {
     await served.ask({ send: 'now' })
@@ -124,7 +124,7 @@ asRoot(
 )
 
 withServer(
-  'kidShutdown off holds for kids of our own user too',
+  'kidShutdown off: also applies to kids of the same user',
   {
     ...handler('shuts-down'),
     kidShutdown: 'off',
@@ -139,7 +139,7 @@ withServer(
 )
 
 asRoot(
-  'kids have the umask and the directory that were given',
+  'umask and chdir apply to kids',
   { ...tells, umask: '027', chdir: '/usr' },
   async (t, served) => {
     const { umask, cwd } = await ask(served)
@@ -149,7 +149,7 @@ asRoot(
   notHere,
 )
 
-test('a kid that is stuck ends with its parent after it has dropped privileges', {
+test('user: a blocked kid dies with its parent even after dropping privileges', {
   skip: whyNot,
 }, async (t) => {
   const kid = `sh ${fixture('kids/loops-forever.sh')}`
@@ -163,13 +163,15 @@ test('a kid that is stuck ends with its parent after it has dropped privileges',
 
 const saysItsPid = ['--handler', fixture('handlers/says-its-pid.js')]
 
-test('the same holds for the parent if it runs as that user', { skip: whyNot }, async (t) => {
+test('user: a parent that runs as that user is not dumpable either', {
+  skip: whyNot,
+}, async (t) => {
   const run = await serve(t, [...saysItsPid, '--user', 'nobody'], { uid: nobody })
   for (const pid of [run.pid, ...run.kids]) t.equal(statSync(`/proc/${pid}/environ`).uid, 0)
   await run.stop(t)
 })
 
-test('a user that kids cannot run as is refused in one sentence', { skip: whyNot }, async (t) => {
+test('user: an unusable user is rejected with a one-line error', { skip: whyNot }, async (t) => {
   for (const [user, uid, sentence] of [
     ['root', 0, /is root, which is not allowed/],
     ['no-such-user', 0, /user "no-such-user" does not exist on this system/],

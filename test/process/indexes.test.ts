@@ -1,11 +1,11 @@
-/** The index of a kid, as handlers, other kids and the scoreboard have it; run with the other tests. */
+/** A kid's index, as seen by handlers and by other kinds of kid. */
 
 import type { PreforkerOptions } from 'preforkd'
 import { fixture, foreign, handler, withServer } from '../harness/served.js'
 import { environmentOf } from './bare-start.js'
 
 withServer(
-  'a handler knows its index, and programs that it starts do not',
+  'index: a handler has kid.index, and its child processes do not inherit it',
   { ...handler('says-its-index'), kids: 2, pick: 'fair' },
   async (t, served) => {
     const texts = [await served.ask(), await served.ask()].map(({ text }) => text.trim())
@@ -20,7 +20,7 @@ for (const [what, options] of [
   ['a kid in another language', foreign('behaves')],
   ['a server that accepts by itself', { server: command, listen: 'web=127.0.0.1:0' }],
 ] as const satisfies readonly (readonly [string, PreforkerOptions])[]) {
-  withServer(`${what} has its index in a variable`, { ...options, kids: 2 }, async (t, served) => {
+  withServer(`index: ${what} gets PREFORKD_INDEX`, { ...options, kids: 2 }, async (t, served) => {
     await served.event('idle', () => true, 2)
     const of = (kid: number) => environmentOf(served.pid(kid)).PREFORKD_INDEX
     t.strictSame([of(1), of(2)], ['0', '1'])

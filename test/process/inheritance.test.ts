@@ -1,4 +1,7 @@
-/** What kids inherit: exactly the descriptors and the environment that are meant for them, whatever the parent has. */
+/**
+ * Kids inherit exactly the descriptors and variables that are meant for them, whatever the parent
+ * has.
+ */
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
@@ -7,7 +10,7 @@ import { fixture, handler, withServer } from '../harness/served.js'
 import { noOtherUser, userNobody } from './another-user.js'
 import { end, environmentOf, ofProtocol, start, theirs } from './bare-start.js'
 
-/** What a parent may have in its environment that says nothing to its kids, or the wrong thing. */
+/** Variables of the parent that would be meaningless or misleading in a kid. */
 const parents = {
   LISTEN_PIDFDID: '1',
   NOTIFY_SOCKET: '/nowhere',
@@ -17,10 +20,10 @@ const parents = {
   PREFORKD_KID_SETTINGS: '{}',
 }
 
-/** What speaks of sockets that were handed to the parent; this one was handed none. */
+/** Socket activation variables that are meant for another process. */
 const handed = { LISTEN_PID: '1', LISTEN_FDS: '3', LISTEN_FDNAMES: 'a:b:c' }
 
-/** What root has for its own programs, and itself. */
+/** Variables that belong to root and its programs. */
 const roots = {
   NODE_OPTIONS: '--no-warnings',
   LD_LIBRARY_PATH: '/nowhere',
@@ -36,7 +39,7 @@ const roots = {
 
 const serve = ['--handler', fixture('handlers/says-its-pid.js')]
 
-void test('kids get the environment of the parent but for what speaks of the parent', async (t) => {
+void test('environment: kids inherit it, except for variables that concern the parent', async (t) => {
   const given = { ...parents, ...handed, ...roots, ...theirs }
   const run = await start(t, serve, { env: given })
   const { PREFORKD_KID_SETTINGS: settings = '', ...env } = environmentOf(run.kid)
@@ -45,7 +48,7 @@ void test('kids get the environment of the parent but for what speaks of the par
   await end(run)
 })
 
-void test('kids of another user get neither the preloads of root nor its home, but the home of their user', {
+void test("environment: kids of another user get their own HOME, and none of root's preloads", {
   skip: noOtherUser,
 }, async (t) => {
   const given = { ...parents, ...handed, ...roots, ...theirs }
@@ -56,7 +59,7 @@ void test('kids of another user get neither the preloads of root nor its home, b
 })
 
 withServer(
-  'a program that a handler starts gets no descriptor and no variable of the protocol',
+  "a handler's child process inherits no descriptor or variable of the kid protocol",
   { ...handler('tells-what-it-has'), startKids: 1 },
   async (t, served) => {
     const { program } = JSON.parse((await served.ask()).text)
@@ -67,7 +70,7 @@ withServer(
 )
 
 withServer(
-  'a handler sees the path of the kid as its program, and no flag that is only for its start',
+  "a handler sees the kid's script in argv, and no internal startup flag",
   { ...handler('tells-what-it-has'), startKids: 1 },
   async (t, served) => {
     const { argv, execArgv } = JSON.parse((await served.ask()).text)
@@ -77,9 +80,17 @@ withServer(
 )
 
 for (const [title, redirections, user] of [
-  ['a kid has exactly its descriptors, whatever the parent was started with', '', []],
-  ['and when the parent was started without 0, 1 and 2', '0<&- 1>&- 2>&-', []],
-  ['and when it runs as another user', '0<&- 1>&- 2>&-', ['--user', 'nobody']],
+  ["descriptors: a kid gets none of the parent's stray ones", '', []],
+  [
+    "descriptors: a kid's are correct if the parent has no stdin, stdout or stderr",
+    '0<&- 1>&- 2>&-',
+    [],
+  ],
+  [
+    "descriptors: a kid's are correct if it runs as another user",
+    '0<&- 1>&- 2>&-',
+    ['--user', 'nobody'],
+  ],
 ] as const) {
   const skip = user.length > 0 && noOtherUser
   void test(title, { skip }, async (t) => {
@@ -89,7 +100,7 @@ for (const [title, redirections, user] of [
       strays,
       redirections,
     })
-    // The shell in between, too, has it; but it may have descriptors of its own for a moment.
+    // Wait for the exec, because the intermediate shell may briefly have descriptors of its own.
     await until(() => readFileSync(`/proc/${run.kid}/comm`, 'latin1') === 'sleep\n', 'its program')
     const open = descriptorsOf(run.pid)
     for (const stray of strays)
@@ -100,13 +111,13 @@ for (const [title, redirections, user] of [
   })
 }
 
-void test('parent and kid let others finish their turn, unless told otherwise', async (t) => {
+void test('scheduling: parent and kid use SCHED_BATCH unless it is set to normal', async (t) => {
   for (const [flags, policy] of [
     [[], 3],
     [['--scheduling', 'normal'], 0],
   ] as const) {
     const run = await start(t, [...serve, ...flags], { env: theirs })
-    // It has its title only when it has done what comes first.
+    // The kid sets its title only after its scheduling policy.
     const title = () => readFileSync(`/proc/${run.kid}/cmdline`, 'latin1')
     await until(() => title().startsWith('preforkd: kid'), 'the kid to have its title')
     t.equal(lookAt(run.kid)?.policy, policy)
@@ -116,7 +127,7 @@ void test('parent and kid let others finish their turn, unless told otherwise', 
 })
 
 withServer(
-  'a parent that is part of another program is scheduled as that is, its kids as kids are',
+  "scheduling: an embedded parent keeps its host's policy, while kids use SCHED_BATCH",
   { ...handler('says-its-pid'), kids: 1 },
   async (t, served) => {
     const [kid] = served.server.status().kids

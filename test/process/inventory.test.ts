@@ -1,4 +1,7 @@
-/** Everything that a kid has, read from the kernel. What is on no list here fails, so that somebody decides about it. */
+/**
+ * An inventory of everything that a kid inherits, read from /proc. Anything unlisted fails the
+ * test, so that someone has to decide about it.
+ */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { test } from 'tap'
@@ -12,17 +15,17 @@ const notHere =
 
 const read = (pid: number, file: string) => readFileSync(`/proc/${pid}/${file}`, 'utf8')
 
-/** /proc/PID/status: names and values. */
+/** Parses /proc/PID/status. */
 function statusOf(pid: number): Record<string, string> {
   const rows = read(pid, 'status').trim().split('\n')
   return Object.fromEntries(rows.map((row) => row.split(/:\s*/, 2)))
 }
 
-/** Lines of /proc/PID/status that count or measure, and give nothing. */
+/** Fields of /proc/PID/status that are only statistics and grant nothing. */
 const measures =
   /^(Name|State|Pid|PPid|Tgid|Ngid|NS\w+|Kthread|FDSize|Vm\w+|Rss\w+|HugetlbPages|Threads|SigQ|CoreDumping|\w+_ctxt_switches)$/
 
-/** Those that a kid has as its parent has them. */
+/** Fields that a kid must share with its parent. */
 const asParent =
   /^(Umask|Speculation\w+|Cpus_allowed\w*|Mems_allowed\w*|THP_enabled|untag_mask|x86_Thread_features\w*)$/
 
@@ -30,7 +33,7 @@ const { uid, gid, env: users } = userNobody()
 
 const none = '0'.repeat(16)
 
-void test('with user, a kid has what is on this list, and nothing else', {
+void test('inventory: a kid of another user has only what is listed here', {
   skip: notHere,
 }, async (t) => {
   const run = await start(t, ['--kid', 'sleep 60', '--user', 'nobody'], {
@@ -41,20 +44,20 @@ void test('with user, a kid has what is on this list, and nothing else', {
   const { pid: parent, kid } = run
   await until(() => read(kid, 'comm') === 'sleep\n', 'its program')
 
-  await t.test('descriptors and variables', async (t) => {
+  await t.test('inventory: descriptors and environment', async (t) => {
     t.match(descriptorsOf(kid), descriptorsOfKid)
     t.equal(descriptorsOf(kid).length, descriptorsOfKid.length)
-    // The shell that runs the command adds where it is.
+    // The shell that runs the command adds PWD.
     const { PWD: _, ...env } = environmentOf(kid)
     t.strictSame(env, { ...theirs, ...users, ...ofProtocol(kid) })
   })
 
-  await t.test('a session of its own, and no terminal', async (t) => {
+  await t.test('inventory: its own session, and no terminal', async (t) => {
     t.strictSame(sessionOf(kid), { group: kid, session: kid, terminal: 0, nice: 3 })
     t.equal(sessionOf(parent).nice, 3)
   })
 
-  await t.test('rights, signals and filters', async (t) => {
+  await t.test('inventory: privileges, signals and seccomp filters', async (t) => {
     const parents = statusOf(parent)
     const expected: Record<string, string | undefined> = {
       Uid: Array(4).fill(uid).join('\t'),
@@ -82,7 +85,7 @@ void test('with user, a kid has what is on this list, and nothing else', {
     }
   })
 
-  await t.test('limits, control groups and namespaces as its parent', async (t) => {
+  await t.test('inventory: the same limits, cgroups and namespaces as the parent', async (t) => {
     t.equal(read(kid, 'limits'), read(parent, 'limits'))
     t.match(read(kid, 'limits'), /^Max core file size +\d+ +\d+ /m)
     t.equal(read(kid, 'cgroup'), read(parent, 'cgroup'))

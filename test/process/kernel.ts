@@ -1,9 +1,9 @@
-/** What the kernel says of sockets and sessions (proc(5)). */
+/** Reads sockets and sessions from /proc (proc(5)). */
 
 import { readFileSync } from 'node:fs'
 import { descriptorsOf } from '../harness/processes.js'
 
-/** The TCP sockets of IPv4. `timer` 02 is that of SO_KEEPALIVE. */
+/** The IPv4 TCP sockets. `timer` 02 is the keep-alive timer. */
 export function tcpSockets() {
   const port = (address = '') => Number.parseInt(address.slice(-4), 16)
   return readFileSync('/proc/net/tcp', 'utf8')
@@ -15,7 +15,7 @@ export function tcpSockets() {
     }))
 }
 
-/** The ports at which a process listens; none if it has just gone. */
+/** The ports on which a process listens; empty if it has just exited. */
 export function listeningPorts(pid: number): number[] {
   try {
     const open = descriptorsOf(pid).join()
@@ -28,7 +28,7 @@ export function listeningPorts(pid: number): number[] {
   }
 }
 
-/** The process group, the session and the terminal of a process (0 if it has none), and its nice value. */
+/** A process's group, session, terminal (0 for none) and nice value. */
 export function sessionOf(pid: number) {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
   const fields = stat

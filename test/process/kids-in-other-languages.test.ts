@@ -1,4 +1,7 @@
-/** Kids in other languages: the examples and the one on the protocol page pass `conform`, and serve. */
+/**
+ * The example kids in other languages, and the one in docs/protocol.md, pass `conform` and serve
+ * clients.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -14,10 +17,10 @@ import { without } from './peers.js'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const textOf = (path: string) => readFileSync(join(root, path), 'utf8')
 
-/** A busy machine is no fault of a kid's. */
+/** Generous timeouts, so that a loaded machine does not fail a kid. */
 const patient = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
 
-/** The command that the first line of an example says: what is to be run before, and the kid. */
+/** Parses the command in an example's first line: an optional build step, and the kid. */
 function commandOf(path: string): { before: string; kid: string } {
   const [, before = '', quoted, plain] =
     /^[^\w]+(?:(.*) && )?preforkd --kid (?:'(.*)'|(\S+))\n/.exec(textOf(path)) ?? []
@@ -25,14 +28,17 @@ function commandOf(path: string): { before: string; kid: string } {
 }
 
 interface Kid {
-  /** The program that it needs. */
+  /** The interpreter or compiler that it needs. */
   readonly needs: string
-  /** Gives its command, once it can be run. */
+  /** Builds the kid if needed, and returns its command. */
   readonly command: (t: Test) => string
-  /** What its clients say, and what it answers. Who closes without having read resets its client. */
+  /**
+   * The request and the expected response. A kid that closes with unread data would reset its
+   * client.
+   */
   readonly hears?: string
   readonly answers: RegExp
-  /** The cases to try, where all would take too long. */
+  /** The conformance cases to run, if all would take too long. */
   readonly only?: string
 }
 
@@ -75,7 +81,7 @@ const kids: Record<string, Kid> = {
 }
 
 for (const [name, { needs, command, hears, answers, only = '' }] of Object.entries(kids)) {
-  t.test(`${name} passes conform, and serves`, { skip: without(needs) }, async (t) => {
+  t.test(`${name} passes conform and serves clients`, { skip: without(needs) }, async (t) => {
     const options = { kid: command(t), kids: 1, chdir: root }
     const results: Result[] = []
     for await (const result of conform(parseOptions(options), patient, only)) {
@@ -106,7 +112,7 @@ for (const [name, { needs, command, hears, answers, only = '' }] of Object.entri
   })
 }
 
-t.test('an example is read from its top to its end', async (t) => {
+t.test('each example kid is short and starts with its command', async (t) => {
   for (const path of Object.keys(kids).filter((name) => name.startsWith('examples/'))) {
     t.ok(textOf(path).split('\n').length <= 80, `${path} has under 80 lines`)
     t.ok(commandOf(path).kid, `${path} opens with the command to run`)

@@ -1,4 +1,4 @@
-/** Clients that connect while a server stops are served or refused, but never reset: their request could have been served. */
+/** Clients that connect during a stop are served or refused, but never reset. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,7 +8,7 @@ import { within } from '../harness/processes.js'
 import { fixture, handler, withServer } from '../harness/served.js'
 
 withServer(
-  'a client that connects while the server stops is answered or refused',
+  'stop: a client that connects meanwhile is served or refused, never reset',
   { ...handler('waits-for-words'), kids: 2, mayLog: [/^overload/] },
   async (t, served) => {
     const visitors = spawn(process.execPath, [fixture('visitors.mjs'), `${portOf(served)}`])

@@ -1,4 +1,4 @@
-/** Streams that last longer than a stop may take: through reloads, and at the end of the server; run with the others. */
+/** With leaveTimeout, streams that last longer than stopTimeout survive reloads. */
 
 import { bodyOf } from '../clients/http.js'
 import { within } from '../harness/processes.js'
@@ -8,10 +8,10 @@ const times = { kids: 1, stopTimeout: 500, leaveTimeout: '30s' } as const
 
 for (const [what, serves] of Object.entries({
   'an HTTP app': { handler: fixture('handlers/streams.js'), protocol: 'http' as const },
-  'a program that listens': { app: fixture('handlers/streams.js'), listen: '127.0.0.1:0' },
+  'a program that calls listen()': { app: fixture('handlers/streams.js'), listen: '127.0.0.1:0' },
 })) {
   withServer(
-    `streams of ${what} outlive three reloads`,
+    `leaveTimeout: streams of ${what} survive three reloads`,
     { ...serves, ...times },
     async (t, served) => {
       const streams: Promise<string>[] = []

@@ -1,4 +1,7 @@
-/** Messages between a program and its kids, in real kids: both ways, to all, and from kids that misbehave. */
+/**
+ * Messages between the embedding program and real kids: both directions, broadcasts, the store, and
+ * misbehaving kids.
+ */
 
 import type { KidMessage } from 'preforkd'
 import { until } from '../harness/processes.js'
@@ -6,14 +9,14 @@ import { foreign, handler, type Served, withServer } from '../harness/served.js'
 
 const setup = { ...handler('talks'), kids: 2, messages: 'on' } as const
 
-/** What the server hears from now on. */
+/** Collects the messages that the server receives from now on. */
 function hear({ server }: Served): KidMessage[] {
   const heard: KidMessage[] = []
   server.on('message', (message) => void heard.push(message))
   return heard
 }
 
-/** Lets some kid call a method of `kid`, and returns what came of it. */
+/** Makes some kid call a method of `kid`, and returns the result. */
 async function tell(served: Served, method: string, ...words: unknown[]): Promise<string> {
   const client = served.client()
   client.say(JSON.stringify([method, ...words]))
@@ -22,7 +25,7 @@ async function tell(served: Served, method: string, ...words: unknown[]): Promis
   return (await client.outcome).text.trim()
 }
 
-withServer('messages, questions and answers go both ways', setup, async (t, served) => {
+withServer('messages: send and ask work in both directions', setup, async (t, served) => {
   const { server } = served
   const heard = hear(served)
   t.equal(await tell(served, 'send', 'greeting', { a: [1] }), 'true')
@@ -41,34 +44,42 @@ withServer('messages, questions and answers go both ways', setup, async (t, serv
   t.equal(await tell(served, 'ask', 'other'), 'no handler is registered for "other"')
 })
 
-withServer('all kids hear a broadcast, and answer together', setup, async (t, served) => {
-  const { server } = served
-  server.broadcast('note', 1)
-  t.equal(await tell(served, 'broadcast', 'note', 2), 'true')
-  await tell(served, 'broadcast', 'note', 3)
-  // A kid's own message may still be on its way.
-  let all = await server.askAll('heard')
-  while ([...all.answers.values()].some(({ length }) => length < 3))
-    all = await server.askAll('heard')
-  t.strictSame([...all.answers].sort(), [
-    [1, [1, 2, 3]],
-    [2, [1, 2, 3]],
-  ])
-  t.strictSame(all.missing, [])
-  const blocked = server.ask(1, 'block', 1_000)
-  const some = await server.askAll('type', 'x', { timeout: 700 })
-  t.strictSame(some, { answers: new Map([[2, 'string']]), missing: [1] })
-  await blocked
-})
+withServer(
+  'messages: a broadcast reaches all kids, and askAll collects their replies',
+  setup,
+  async (t, served) => {
+    const { server } = served
+    server.broadcast('note', 1)
+    t.equal(await tell(served, 'broadcast', 'note', 2), 'true')
+    await tell(served, 'broadcast', 'note', 3)
+    // A kid's broadcast may still be in transit.
+    let all = await server.askAll('heard')
+    while ([...all.answers.values()].some(({ length }) => length < 3))
+      all = await server.askAll('heard')
+    t.strictSame([...all.answers].sort(), [
+      [1, [1, 2, 3]],
+      [2, [1, 2, 3]],
+    ])
+    t.strictSame(all.missing, [])
+    const blocked = server.ask(1, 'block', 1_000)
+    const some = await server.askAll('type', 'x', { timeout: 700 })
+    t.strictSame(some, { answers: new Map([[2, 'string']]), missing: [1] })
+    await blocked
+  },
+)
 
-withServer('nothing that a kid sent before it left is lost', setup, async (t, served) => {
-  const heard = hear(served)
-  await served.server.reload()
-  await until(() => heard.length === 2, 'both messages')
-  t.match(heard, [{ type: 'last' }, { data: 'words' }])
-})
+withServer(
+  'messages: those that a kid sends while exiting are delivered',
+  setup,
+  async (t, served) => {
+    const heard = hear(served)
+    await served.server.reload()
+    await until(() => heard.length === 2, 'both messages')
+    t.match(heard, [{ type: 'last' }, { data: 'words' }])
+  },
+)
 
-withServer('kids share what they store, with the program too', setup, async (t, served) => {
+withServer('store: is shared by all kids and the embedding program', setup, async (t, served) => {
   const { store } = served.server
   const sums = await Promise.all(
     Array.from({ length: 10 }, () =>
@@ -95,7 +106,7 @@ withServer('kids share what they store, with the program too', setup, async (t, 
 })
 
 withServer(
-  'without the option each call says what is missing',
+  'messages: without the option, each call names it in its error',
   { ...handler('says-its-pid'), kids: 1 },
   async (t, { server }) => {
     t.throws(
@@ -107,7 +118,7 @@ withServer(
 )
 
 withServer(
-  'a kid that sends what is no message is killed for it',
+  'messages: a kid that sends a malformed one is killed',
   { ...foreign('garbles'), kids: 2, messages: 'on', logs: [/^killed kid 1: bad message: /] },
   async (t, served) => {
     const { detail } = await served.event('kill')
@@ -118,7 +129,7 @@ withServer(
 )
 
 withServer(
-  'what a kid does not read is bounded, and the log says what was lost',
+  'messages: the queue to a kid that does not read is bounded, and losses are logged',
   {
     ...foreign('behaves'),
     kids: 1,
@@ -137,14 +148,14 @@ withServer(
 )
 
 withServer(
-  'what a kid has sent before it was killed arrives, however slowly the program takes it',
+  'messages: those sent before a SIGKILL arrive, even with a slow listener',
   { ...setup, kids: 1, logs: [/^kid 1 ended by SIGKILL/] },
   async (_, served) => {
     const heard = hear(served)
     served.server.on('message', () => {
       for (const until = performance.now() + 0.5; performance.now() < until; );
     })
-    // As many as fit into a pipe.
+    // As many as fit in the pipe buffer.
     const flood = served.server.ask(1, 'flood', { count: 900, bytes: 10 })
     flood.catch(() => {})
     await served.logged(/^the flood has left$/)
@@ -155,10 +166,10 @@ withServer(
 
 for (const [when, leaves] of [
   ['', false],
-  [', also by a kid that leaves at once', true],
+  [', even if the kid exits at once', true],
 ] as const) {
   withServer(
-    `what a kid sends without waiting is bounded, and the log says what was lost${when}`,
+    `messages: a kid's send queue is bounded, and losses are logged${when}`,
     {
       ...setup,
       kids: 1,
@@ -172,7 +183,7 @@ for (const [when, leaves] of [
       if (leaves) await Promise.all([flood, served.server.reload()])
       const { lost } = (await served.logged(/were lost/)) as unknown as { lost: number }
       const arrived = () => heard.filter(({ type }) => type === 'flood').length
-      await until(() => arrived() + lost === 40, 'each to have arrived or to be counted')
+      await until(() => arrived() + lost === 40, 'every message to arrive or be counted as lost')
       t.ok(lost > 10)
       await flood
     },

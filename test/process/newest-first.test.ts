@@ -1,4 +1,7 @@
-/** Real servers whose clients give up in a queue: in which order requests run, and which never do. */
+/**
+ * Overload mode with real servers whose clients give up: the order in which requests run, and which
+ * are skipped.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { connect as connectHttp2, constants } from 'node:http2'
@@ -12,7 +15,7 @@ import { signal, within } from '../harness/processes.js'
 import { fixture, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { makeCertificate } from './certificates.js'
 
-/** How long impatient clients wait. One that closes sooner may be a beacon. */
+/** How long impatient clients wait. One that closes sooner could be a beacon. */
 const timeoutMs = 300
 const mayLog = [/^overload /, /^overload is over/]
 const logs = [/^overload goes on: clients are giving up/]
@@ -22,7 +25,7 @@ const handler = { handler: fixture('apps/queues.js'), protocol: 'http' } as cons
 
 const releases = new WeakMap<Test, string>()
 
-/** A server of one kid with one slot, which `/hold` keeps until `release` is called. */
+/** Options for one kid with one slot, which `/hold` occupies until `release` is called. */
 function server(options: ServerOptions | ((directory: string) => ServerOptions)) {
   return (t: Test): ServerOptions => {
     const directory = shortDirectory(t)
@@ -40,7 +43,7 @@ function waiting(served: Served, count: number): Promise<void> {
   return served.until(isSo, `${count} requests to wait in the kid`)
 }
 
-/** Takes the slot, and has clients give up behind it. `/oldest` goes on waiting. */
+/** Occupies the slot and lets clients give up behind it. `/oldest` keeps waiting. */
 async function overload(served: Served, where: Where = served) {
   const kept = Array.from({ length: 12 }, () => new Connection(where))
   await Promise.all(kept.map((connection) => connection.ask('/')))
@@ -81,7 +84,7 @@ const ways = {
 
 for (const [way, options] of Object.entries(ways)) {
   withServer(
-    `newest first, ${way}: waiting clients come first, then webhooks; a GET that is gone never runs`,
+    `newest first, ${way}: waiting clients run first, then webhooks; an abandoned GET never runs`,
     (t) => ({ ...server(options)(t), logs }),
     async (t, served) => {
       const where = { ...placeOf(served), secure: way.includes('TLS') }
@@ -115,13 +118,13 @@ for (const [way, options] of Object.entries(ways)) {
 }
 
 withServer(
-  'newest first: the TLS handshake of a client that has gone is skipped',
+  'newest first: the TLS handshake of a disconnected client is skipped',
   server(ways['a program with TLS']),
   async (t, served) => {
     const answers = await newestFirst(served, { ...placeOf(served), secure: true })
     await served.until(() => served.counters.held === 2, 'the impatient clients to be counted')
     const { skipped, gaveUp } = served.counters
-    // So that the FIN is there before the kid accepts.
+    // Stop the kid, so that the FIN arrives before it accepts.
     const [pid] = served.living as [number]
     await signal(pid, 'SIGSTOP')
     const socket = connectTo(placeOf(served))
@@ -135,7 +138,7 @@ withServer(
 )
 
 withServer(
-  'newest first: with skipGone off, the requests of clients that have gone run last',
+  'newest first: with skipGone off, abandoned requests run last',
   server({ ...program, skipGone: 'off' }),
   async (t, served) => {
     const answers = await overload(served)
@@ -150,7 +153,7 @@ withServer(
 
 for (const options of [{ queueOrder: 'fifo' }, { maxOrders: 1 }] as const) {
   withServer(
-    `newest first: ${JSON.stringify(options)} keeps the order, and still counts who gives up`,
+    `newest first: ${JSON.stringify(options)} keeps FIFO order, and still counts clients that give up`,
     server({ ...handler, ...options }),
     async (t, served) => {
       const answers = await overload(served)
@@ -235,7 +238,7 @@ withServer(
 )
 
 withServer(
-  'newest first: kids queue no more than backlog, and accept as others leave',
+  'newest first: kids queue at most backlog requests, and accept more as clients disconnect',
   server({ ...handler, backlog: 4 }),
   async (t, served) => {
     const answers = await newestFirst(served)
@@ -285,7 +288,7 @@ withServer(
 )
 
 withServer(
-  'newest first, HTTP/2: cancelled streams are evidence, and the newest stream starts first',
+  'newest first, HTTP/2: cancelled streams trigger it, and the newest stream starts first',
   server({ ...program, env: { HTTP2: '1' } }),
   async (t, served) => {
     const session = connectHttp2(`http://127.0.0.1:${portOf(served)}`)
@@ -312,7 +315,7 @@ withServer(
 )
 
 withServer(
-  'a real spike: patient clients, event streams and self-calls are all served, through a reload',
+  'newest first, real spike: patient clients, event streams and self-calls survive it and a reload',
   { app: fixture('listening/spike.js'), kids: 1, logs, mayLog },
   async (t, served) => {
     const isOverloaded = () => served.server.status().newestFirst
@@ -327,7 +330,7 @@ withServer(
     const patient: Promise<unknown>[] = []
     const impatient: Promise<boolean>[] = []
     let reloaded: Promise<unknown> | undefined
-    // Twice what the kid can serve, until it has been overloaded for 300 requests.
+    // Send twice what the kid can serve, until it has been overloaded for 300 requests.
     for (let sent = 0, left = 300; sent < 6_000 && left > 0; sent++) {
       await delay(10)
       if (isOverloaded()) left--
@@ -344,8 +347,12 @@ withServer(
         if (left < 150) impatient.push(answer.then(({ status }) => status === 200))
       }
     }
-    t.strictSame(new Set(await Promise.all(patient)), new Set(['page']), 'every patient client')
-    t.ok((await Promise.all(impatient)).includes(true), 'and some who would not wait')
+    t.strictSame(
+      new Set(await Promise.all(patient)),
+      new Set(['page']),
+      'every patient client is served',
+    )
+    t.ok((await Promise.all(impatient)).includes(true), 'some impatient clients are served too')
     await Promise.all(streams.map((stream) => stream.leave()))
     await reloaded
     await served.until(() => !isOverloaded(), 'the overload to end')

@@ -1,4 +1,7 @@
-/** `overloadReply` as real clients get it: a 503 and no reset, and the limits of lingering. */
+/**
+ * `overloadReply` with real clients: a 503 instead of a reset, and the limits of the lingering
+ * close.
+ */
 
 import { once } from 'node:events'
 import { Agent, type IncomingMessage, request } from 'node:http'
@@ -14,7 +17,7 @@ const full = { ...handler('holds'), kids: 1, overload: 'abrupt', mayLog } as con
 const busy = { status: 503, retryAfter: '1' }
 const upload = Buffer.alloc(4_000_000)
 
-/** Settles when the request is over, with its response or its error. */
+/** Sends a request and resolves with its response or its error. */
 async function ask(served: Served, method: string, body?: Buffer, agent: Agent | false = false) {
   const sent = request({ host: '127.0.0.1', port: portOf(served), method, agent }).end(body)
   const result: { status?: number | undefined; retryAfter?: string | undefined; error?: string } =
@@ -28,7 +31,7 @@ async function ask(served: Served, method: string, body?: Buffer, agent: Agent |
   return result
 }
 
-/** A client that does not close its side when the server does. */
+/** A client that keeps its side open after the server's FIN. */
 function halfOpenClient(t: Test, served: Served): Socket {
   const socket = connectTo(placeOf(served), { allowHalfOpen: true })
   t.teardown(() => socket.destroy())

@@ -1,4 +1,6 @@
-/** More connections than slots: waiting in the kernel's queue, being turned away at once, or after a while. */
+/**
+ * More connections than slots: clients wait in the backlog, or are shed at once or after a delay.
+ */
 
 import type { Client } from '../clients/tcp.js'
 import { pass } from '../harness/processes.js'
@@ -11,7 +13,7 @@ const overload = [
 ]
 
 withServer(
-  'in a graceful overload clients wait without costing the parent anything, and are served in order',
+  'graceful overload: clients wait at no cost to the parent, and are served in order',
   { ...handler('holds'), kids: 2, logs: overload },
   async (t, served) => {
     const busy = await holding(served, 2)
@@ -32,16 +34,16 @@ withServer(
     let rounds = 0
     served.server.on('round', () => rounds++)
     await pass(300)
-    t.equal(served.counters.orders, orders, 'nobody is ordered')
+    t.equal(served.counters.orders, orders, 'no orders are sent')
     t.ok(rounds < 50, `${rounds} rounds in 300 ms of waiting`)
 
-    // Whoever has been served makes room for the next.
+    // Each finished client frees a slot for the next.
     for (const client of [...busy, ...waiting]) {
       await client.answered
       t.equal((await client.end()).result, 'ok')
     }
     t.equal(order.length, 20)
-    // Two kids answer two clients at once, and either answer may be seen first.
+    // Two kids respond concurrently, so either response may arrive first.
     t.ok(
       order.every((client, at) => Math.abs(client - at) <= 1),
       `in order: ${order}`,
@@ -52,7 +54,7 @@ withServer(
 )
 
 withServer(
-  'in an abrupt overload clients hear overloadReply, even if they have spoken first, and those that are served do not notice',
+  'abrupt overload: clients get overloadReply even after sending data, and served ones are unaffected',
   {
     ...handler('holds'),
     kids: 2,
@@ -86,7 +88,7 @@ withServer(
 )
 
 withServer(
-  'with shedAfter clients wait that long and are then turned away with overloadReply',
+  'shedAfter: clients wait that long, and then get overloadReply',
   {
     ...handler('holds'),
     kids: 1,
@@ -105,6 +107,6 @@ withServer(
     const patient = served.client()
     await patient.connected
     await busy?.end()
-    t.match(await patient.answered, /^\d+\n$/, 'who comes before that is served')
+    t.match(await patient.answered, /^\d+\n$/, 'a client whose turn comes in time is served')
   },
 )

@@ -1,26 +1,28 @@
-/** What apps and modules do at their own end: it runs in each kid that drains, after its connections and before teardown. */
+/**
+ * An app's own shutdown code runs in each draining kid, after its connections and before teardown.
+ */
 
 import { bodyOf, Connection } from '../clients/http.js'
 import { within } from '../harness/processes.js'
 import { handler, type Served, type ServerOptions, withServer } from '../harness/served.js'
 import { httpApp } from './usual.js'
 
-/** What a kid has said on its standard output, in order. */
+/** A kid's stdout lines, in order. */
 function said({ log }: Served, kid: number): string[] {
   return log.filter((line) => line.kid === kid && line.stream === 'stdout').map(({ msg }) => msg)
 }
 
-/** An answer that ends its connection. */
+/** A response that closes its connection. */
 const last = { headers: { connection: 'close' }, failed: undefined }
 
 const ofFastify = ['onClose begins', 'onClose ends', 'SIGTERM', 'teardown']
 
 withServer(
-  "Fastify's onClose runs in every kid when the server stops, after its connections, before teardown",
+  "Fastify's onClose runs in every kid on stop, after its connections and before teardown",
   { ...httpApp('fastify-closes'), kids: 2 },
   async (t, served) => {
     const slow = bodyOf(served, '/slow')
-    // On a busy machine another kid than the one that was ordered first may have it.
+    // On a loaded machine, the request may go to another kid than the one that was ordered first.
     const holder = () => served.server.status().kids.find(({ held }) => held === 1)?.number
     await served.until(() => holder() !== undefined)
     const kid = holder() as number
@@ -44,7 +46,7 @@ withServer(
 )
 
 withServer(
-  'a quick stop runs none of them, only teardown',
+  'a quick stop runs only teardown, and no shutdown hooks of the app',
   { ...httpApp('fastify-closes'), kids: 2 },
   async (t, served) => {
     await within(served.server.stop({ graceful: false }), 'the server to stop')
@@ -53,24 +55,24 @@ withServer(
 )
 
 withServer(
-  'an http.Server has its event close, and a listener for SIGTERM that closes it its callback',
+  'an http.Server emits close, and close() in a SIGTERM listener calls back',
   httpApp('server-closes'),
   async (t, served) => {
     t.match(await bodyOf(served), /\d+$/)
-    // Which has nothing to wait for: neither 5 s for the listener, nor for the grace of idle connections.
+    // The stop must wait neither 5 s for the listener nor for the grace period of idle connections.
     await within(served.server.stop(), 'the server to stop', 4_500)
     t.strictSame(said(served, 1), ['event close', 'callback of close(): well', 'teardown'])
   },
 )
 
 withServer(
-  'an app that closes its server by itself has its kid leave and be replaced',
+  'an app that closes its own server has its kid replaced',
   httpApp('server-closes'),
   async (t, served) => {
     const first = served.pid(1)
     t.match(await new Connection(served).ask('/close'), { ...last, text: `${first}` })
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
-    // It closes its server again when the kid's time has come. That is no second event.
+    // It calls close() again when it is signalled, which must not emit a second event.
     const closes = ['event close', 'callback of close(): well']
     t.strictSame(said(served, 1), [...closes, 'callback of close(): well', 'teardown'])
     await served.event('idle', ({ kid }) => kid === 2)
@@ -80,7 +82,7 @@ withServer(
 )
 
 withServer(
-  'what http-terminator does, works: at a stop',
+  'the http-terminator pattern works on stop',
   httpApp('terminates'),
   async (t, served) => {
     const slow = new Connection(served).ask('/slow')
@@ -93,13 +95,13 @@ withServer(
 )
 
 withServer(
-  'what http-terminator does, works: when the app wants it',
+  'the http-terminator pattern works when the app triggers it',
   httpApp('terminates'),
   async (t, served) => {
     const idle = new Connection(served)
     t.match(await idle.ask(), { text: 'done' })
     t.match(await new Connection(served).ask('/terminate'), { ...last, text: 'done' })
-    await within(idle.closed, 'the idle one to be closed')
+    await within(idle.closed, 'the idle connection to close')
     t.match(await served.event('gone'), { kid: 1, code: 0, signal: null })
     t.equal(said(served, 1)[0], 'terminated with 0 sockets')
     t.equal(said(served, 1).at(-1), 'teardown')
@@ -107,7 +109,7 @@ withServer(
   },
 )
 
-/** A module that does something on SIGTERM while one of its connections is at work. */
+/** Tests a module with a SIGTERM listener, stopped while a connection is active. */
 function ends(
   how: string,
   what: string,
@@ -136,21 +138,35 @@ function ends(
 
 const hooks = ['hooks have run', 'teardown']
 
-ends('nestjs', "NestJS's way: hooks are awaited, and the signal sent again is no second one", hooks)
-ends('signal-exit', "signal-exit's way: a listener that acts only if it is alone acts", hooks)
-ends('plain', 'a listener that signals nobody is waited for until it has nothing left to do', hooks)
-ends('exits', 'a listener that ends the process ends it there and then', ['hooks have run'])
-ends('throws', 'a listener that throws is logged, and teardown runs', hooks, {
+ends(
+  'nestjs',
+  'SIGTERM listener, NestJS style: hooks are awaited, and the re-sent signal is absorbed',
+  hooks,
+)
+ends(
+  'signal-exit',
+  'SIGTERM listener, signal-exit style: runs although it requires being the only one',
+  hooks,
+)
+ends('plain', 'SIGTERM listener: is awaited until the event loop is empty', hooks)
+ends('exits', 'SIGTERM listener: process.exit() takes effect immediately', ['hooks have run'])
+ends('throws', 'SIGTERM listener: an exception is logged, and teardown still runs', hooks, {
   logs: [/^a listener for SIGTERM failed$/],
 })
 ends(
   'never-finishes',
-  'a listener that never finishes has half of stopTimeout',
+  'SIGTERM listener: gets half of stopTimeout if it never finishes',
   hooks,
   { stopTimeout: 2_000 },
   [1_000, 1_900],
 )
-ends('never-finishes', 'and not more than 5 s', hooks, {}, [5_000, 6_500])
+ends(
+  'never-finishes',
+  'SIGTERM listener: gets at most 5 s if it never finishes',
+  hooks,
+  {},
+  [5_000, 6_500],
+)
 
 withServer(
   'a CommonJS module may export a promise of its app',

@@ -1,4 +1,7 @@
-/** What an app has set on its own server holds as under plain Node.js, for a program that listens and for an exported app. */
+/**
+ * The options of an app's own server work as under plain Node.js, for programs and for exported
+ * apps.
+ */
 
 import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
@@ -11,20 +14,20 @@ import { fixture, withServer } from '../harness/served.js'
 import { tcpSockets } from './kernel.js'
 
 const app = fixture('apps/with-settings.js')
-/** How much two times of the same length may differ, in milliseconds. On a busy machine they do not each time. */
+/** How much two equal timeouts may differ. A loaded machine can exceed this, hence the retries. */
 const tolerance = 1_200
 const tries = 3
 
-/** What a client has seen. */
+/** What a client observed. */
 interface Seen {
   readonly text: string
-  /** How long after the last byte the connection closed, in milliseconds. */
+  /** Milliseconds from the last byte to the close. */
   readonly closedAfter: number
 }
 
 type Open = (port: number) => Socket
 
-/** Says the next text when an answer to the one before has come, and waits for the server to end. */
+/** Sends each request after the previous response, and waits for the server to close. */
 async function talk(socket: Socket, ...says: string[]): Promise<Seen> {
   let text = ''
   let heardAt = performance.now()
@@ -82,15 +85,15 @@ const usual: Row = {
       const seen = talk(socket, get())
       await once(socket, 'data')
       const timer = () => timerOf(port, socket.localPort as number)
-      // Until the client has confirmed the answer, the timer is that of sending it again.
-      await until(() => timer() !== '01', 'the answer to be confirmed')
+      // Until the client acknowledges the response, the active timer is the retransmission timer.
+      await until(() => timer() !== '01', 'the response to be acknowledged')
       const text = timer()
       return { ...(await seen), text }
     },
   },
 }
 
-/** Which timer the kernel has for the server's side of a connection. */
+/** The kernel's active timer for the server side of a connection. */
 function timerOf(server: number, client: number): string {
   const found = tcpSockets().find(({ port, otherPort }) => port === server && otherPort === client)
   return found?.timer ?? 'none'
@@ -134,7 +137,7 @@ const rows: Record<string, Row> = {
 }
 
 const ways: Record<string, PreforkerOptions> = {
-  'a program that listens': { app, env: { LISTENS: '1' } },
+  'a program that calls listen()': { app, env: { LISTENS: '1' } },
   'an exported app': { handler: app, protocol: 'http', slots: 100 },
 }
 
@@ -142,10 +145,10 @@ for (const [name, { settings, asks }] of Object.entries(rows)) {
   const env = { SETTINGS: JSON.stringify(settings) }
   const open = (port: number) => connectTo({ ...placeOf(port), secure: name === 'https' })
   for (const [way, options] of Object.entries(ways)) {
-    // A server of https cannot be exported: preforkd encrypts itself (tlsCert).
+    // An HTTPS server cannot be exported, because preforkd terminates TLS itself (tlsCert).
     if (name === 'https' && way === 'an exported app') continue
     withServer(
-      `${way}: ${name}`,
+      `server options of ${way} match plain Node.js: ${name}`,
       { ...options, kids: 1, env: { ...options.env, ...env }, listen: '127.0.0.1:0' },
       async (t, served) => {
         const port = portOf(served)

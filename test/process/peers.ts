@@ -4,10 +4,10 @@ import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
 import { Started } from '../harness/started.js'
 
-/** Where Debian puts daemons; not every user's PATH has it. */
+/** Includes the sbin directories, where Debian puts daemons and which not every PATH has. */
 const places = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/sbin']
 
-/** The path of a program; undefined where it is not installed. */
+/** The path of a program; undefined if it is not installed. */
 export function findPeer(name: string): string | undefined {
   return places
     .map((place) => join(place, name))
@@ -21,13 +21,13 @@ export function findPeer(name: string): string | undefined {
     })
 }
 
-/** For `skip`: why a test cannot be run, or false. */
+/** A `skip` reason if any of the programs is missing, otherwise false. */
 export function without(...names: string[]): string | false {
   const missing = names.filter((name) => findPeer(name) === undefined)
   return missing.length > 0 && `${missing.join(' and ')} not installed`
 }
 
-/** Whether a package can be imported that is no dependency of ours, but of one of ours. */
+/** Whether a transitive dependency can be imported. */
 export function isInstalled(name: string): boolean {
   try {
     createRequire(import.meta.url).resolve(name)
@@ -37,7 +37,10 @@ export function isInstalled(name: string): boolean {
   }
 }
 
-/** The configuration of an nginx in the foreground that writes to `directory` alone; `http` is what it serves. */
+/**
+ * A configuration for a foreground nginx that writes only to `directory`. `http` is the body of its
+ * http block.
+ */
 export function nginxConfig(directory: string, http: string): string {
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   return `daemon off;
@@ -53,8 +56,8 @@ export function nginxConfig(directory: string, http: string): string {
 }
 
 /**
- * Starts a program in the foreground; it is killed after the test. `listeners` are descriptors that it gets from 3 on.
- * Throws where it is not installed.
+ * Starts a program that is killed after the test. It inherits `listeners` from descriptor 3 on.
+ * Throws if it is not installed.
  */
 export function startPeer(
   t: Test,

@@ -1,4 +1,4 @@
-/** The hooks of a handler module, and what the option preload adds: a kid that answers requests of its own before it is up. */
+/** The startup hooks of a handler module, and the warm-up requests of the option `preload`. */
 
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -20,7 +20,7 @@ interface Told {
 for (const preload of ['off', 'on', 'required'] as const) {
   const isWarmed = preload !== 'off'
   withServer(
-    `with preload ${preload}, ${isWarmed ? 'each kid is warmed' : 'no kid is warmed'} before it is up, and clients see none of it`,
+    `preload ${preload}: ${isWarmed ? 'each kid is warmed' : 'no kid is warmed'} before it is up, invisibly to clients`,
     (t) => ({
       ...{ ...app, preload, accessLog: join(t.testdir(), 'log') },
       logs: isWarmed ? [isNoCopy] : [],
@@ -36,14 +36,14 @@ for (const preload of ['off', 'on', 'required'] as const) {
       await served.counts(t, { accepted: 1 })
       t.strictSame(served.server.status().zygotes, [])
       const log = served.server.options.accessLog as string
-      // It is written without a turn of the parent.
+      // Poll, because the log is written without an event in the parent.
       await until(() => existsSync(log) && readFileSync(log).length > 0, 'the access log')
       t.equal(readFileSync(log, 'utf8').split('\n').length, 2, 'one line')
     },
   )
 }
 
-/** What may go wrong while a kid is warmed, and what its log says of that. */
+/** Ways in which warm-up can fail, and the log line for each. */
 const failures: readonly [string, ServerOptions, RegExp][] = [
   ['a hook that fails', { ...app, env: { WARM: 'fails' } }, /no such thing$/],
   [
@@ -51,11 +51,11 @@ const failures: readonly [string, ServerOptions, RegExp][] = [
     { ...app, env: { WARM: 'hangs' }, readyTimeout: '6s' },
     /than half of/,
   ],
-  ['an error that nobody catches', { ...app, env: { WARM: 'crashes' } }, /missing is not defined$/],
+  ['an uncaught exception', { ...app, env: { WARM: 'crashes' } }, /missing is not defined$/],
 ]
 for (const [what, options, why] of failures) {
   withServer(
-    `a kid serves although it cannot be warmed: ${what}`,
+    `preload: a kid still serves after its warm-up fails: ${what}`,
     { ...options, preload: 'required', logs: [isNoCopy, why] },
     async (t, served) => {
       t.match(await jsonOf<Told>(served), { called: ['preload 1', /./, /./] })
@@ -65,23 +65,27 @@ for (const [what, options, why] of failures) {
 }
 
 withServer(
-  'requests that have warmed a kid leave its limits for clients in force',
+  'preload: maxParked still applies after warm-up requests',
   { ...app, preload: 'on', maxParked: 2, keepAliveTimeout: '1m', logs: [isNoCopy] },
   async (t, served) => {
     const first = new Connection(served)
-    t.match(await first.ask(), { headers: { connection: 'keep-alive' } }, 'it is not asked to go')
+    t.match(
+      await first.ask(),
+      { headers: { connection: 'keep-alive' } },
+      'the connection is kept alive',
+    )
     const second = new Connection(served)
     await second.ask()
-    // One connection too many. It is new, so one that has had its answer must go.
+    // One connection too many. It is new, so an idle one must close.
     served.client()
-    await within(first.closed, 'the first to be ended')
+    await within(first.closed, 'the first connection to close')
     t.equal(first.socket.errored, null, 'without a reset')
     await second.leave()
   },
 )
 
 withServer(
-  'an app that has answered such requests can still close its server: the kid is replaced',
+  'preload: a warmed app can still close its server, and its kid is replaced',
   { ...app, preload: 'on', logs: [isNoCopy] },
   async (t, served) => {
     await ask(served, '/close')

@@ -1,4 +1,4 @@
-/** Programs that kids start for connections: what they have, how they end, and what ends them. */
+/** A program per connection: its descriptors and environment, its exit, and how it is killed. */
 
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -13,12 +13,17 @@ import { sessionOf } from './kernel.js'
 import { without } from './peers.js'
 import { withServerUnless } from './usual.js'
 
-/** A client may come before the parent knows that the one before it is done, on a busy machine. */
+/**
+ * On a loaded machine, a client may arrive before the parent knows that the previous one is done.
+ */
 const early = /^overload begins/
 
 const obeys = { program: `sh '${fixture('programs/obeys.sh')}'`, kids: 1 }
 
-/** A new connection whose program is told what to do, with its process number and, where it starts one, its grandchild's. */
+/**
+ * Opens a connection and sends its program a command. Returns the client and the pids of the
+ * program and any child.
+ */
 async function told(served: Served, word: string): Promise<{ client: Client; pids: number[] }> {
   const client = served.client({ send: `${word}\n` })
   let heard = ''
@@ -29,7 +34,7 @@ async function told(served: Served, word: string): Promise<{ client: Client; pid
   return { client, pids: heard.split('\n', 2).filter(Boolean).map(Number) }
 }
 
-/** Settles when a kid has no child left, dead or alive. */
+/** Waits until a kid has no children, not even zombies. */
 function childless(served: Served, kid: number): Promise<void> {
   const children = () =>
     readFileSync(`/proc/${served.pid(kid)}/task/${served.pid(kid)}/children`, 'latin1')
@@ -37,7 +42,7 @@ function childless(served: Served, kid: number): Promise<void> {
 }
 
 withServer(
-  'each connection has a program of its own, with the socket as its input and output',
+  'program: each connection gets its own process, with the socket as stdin and stdout',
   {
     program: ['cat'],
     kids: 1,
@@ -54,12 +59,12 @@ withServer(
     for (const pid of cats) {
       const [input, output, error, ...more] = descriptorsOf(pid)
       t.match([input, output, error], [/^0 -> socket:/, /^1 -> socket:/, /^2 -> /])
-      t.strictSame(more, [], 'and nothing else')
+      t.strictSame(more, [], 'no other descriptor is open')
       t.equal(input?.slice(1), output?.slice(1))
       const flags = /^flags:\t(\d+)$/m.exec(readFileSync(`/proc/${pid}/fdinfo/0`, 'latin1'))?.[1]
-      t.equal(Number.parseInt(flags ?? '', 8) & 0o4000, 0, 'which blocks')
+      t.equal(Number.parseInt(flags ?? '', 8) & 0o4000, 0, 'the socket is blocking')
       const { group, session } = sessionOf(pid)
-      t.strictSame([group, session], [pid, pid], 'in a session of its own')
+      t.strictSame([group, session], [pid, pid], 'the program has its own session')
     }
     t.match(await one.end(), { result: 'ok', text: 'hello' })
     await served.until(() => served.counters.done === 1)
@@ -70,7 +75,7 @@ withServer(
     await again.answered
     await again.end()
     await served.until(() => served.counters.done === 2)
-    // That the other one does not outlive its kid is the kernel's work.
+    // The parent death signal must kill the other program with its kid.
     const [last = 0] = offspring(served.pid(1))
     t.equal(lookAt(last)?.parent, served.pid(1))
     await signal(served.pid(1), 'SIGKILL')
@@ -81,7 +86,7 @@ withServer(
 )
 
 withServer(
-  'the environment says who speaks with whom, by the conventions of UCSPI',
+  'program: the UCSPI variables describe the connection',
   (t) => ({
     program: 'env',
     kids: 1,
@@ -130,7 +135,7 @@ withServer(
 )
 
 withServer(
-  'the log says how a program has ended, and connectionTimeout ends it with all that it has started',
+  'program: exits are logged, and connectionTimeout kills its whole process group',
   {
     ...obeys,
     kids: 3,
@@ -146,7 +151,7 @@ withServer(
   },
   async (t, served) => {
     const kids = served.living
-    // These two take a while, and the third kid does the others meanwhile.
+    // These two take a while; the third kid runs the other cases meanwhile.
     const [holding, deaf] = await Promise.all([told(served, 'hold'), told(served, 'deaf')])
     const processes = [...holding.pids, ...deaf.pids]
     t.equal(processes.filter(isAlive).length, 4)
@@ -159,21 +164,25 @@ withServer(
       t.match(await client.outcome, { result: 'ok' }, word)
       await served.logged(log)
     }
-    // As of one that writes to a client that has left.
+    // As for a program that writes to a disconnected client.
     await (await told(served, 'kill PIPE')).client.outcome
-    t.equal((await served.logged(/ended: SIGPIPE$/)).level, 20, 'a client that leaves is no news')
+    t.equal(
+      (await served.logged(/ended: SIGPIPE$/)).level,
+      20,
+      'SIGPIPE is logged only at debug level',
+    )
     t.match(await holding.client.outcome, { result: 'ok' })
     t.match(await deaf.client.outcome, { result: 'ok' })
     await until(() => !processes.some(isAlive), 'both groups to be gone')
     await served.until(() => served.counters.done + served.counters.cut === 6)
     t.ok(served.counters.cut > 0)
-    t.strictSame(served.living, kids, 'kids go on, each with its one slot')
+    t.strictSame(served.living, kids, 'the same kids keep running')
     for (const kid of [1, 2, 3]) await childless(served, kid)
   },
 )
 
 withServer(
-  'a program that does not exist costs its connection alone',
+  'program: a missing executable fails only its connection',
   {
     program: ['/no/such/program', '--flag'],
     kids: 1,
@@ -189,19 +198,23 @@ withServer(
   },
 )
 
-withServer('a graceful stop waits for programs', { ...obeys }, async (t, served) => {
-  const client = served.client()
-  await client.heard(/^\d+\n/)
-  const stopped = served.server.stop()
-  await served.logged(/^stops gracefully/)
-  client.say('exit 0\n')
-  t.match(await client.outcome, { result: 'ok' })
-  await stopped
-  await served.counts(t, { done: 1, lost: 0 })
-})
+withServer(
+  'program: a graceful stop waits for running programs',
+  { ...obeys },
+  async (t, served) => {
+    const client = served.client()
+    await client.heard(/^\d+\n/)
+    const stopped = served.server.stop()
+    await served.logged(/^stops gracefully/)
+    client.say('exit 0\n')
+    t.match(await client.outcome, { result: 'ok' })
+    await stopped
+    await served.counts(t, { done: 1, lost: 0 })
+  },
+)
 
 withServer(
-  'a quick stop ends programs and all that they have started',
+  'program: a quick stop kills the programs and their children',
   { ...obeys },
   async (t, served) => {
     const { pids: processes } = await told(served, 'deaf')
@@ -211,7 +224,7 @@ withServer(
   },
 )
 
-/** Runs git in a directory, with no settings but ours; bounded in time. */
+/** Runs git in a directory, with an isolated configuration and a timeout. */
 async function git(directory: string, ...args: string[]): Promise<string> {
   const env = { PATH: process.env.PATH, HOME: directory, GIT_CONFIG_NOSYSTEM: '1' }
   const me = ['-c', 'user.name=a', '-c', 'user.email=a@example.org']
@@ -222,7 +235,7 @@ async function git(directory: string, ...args: string[]): Promise<string> {
 let directory = ''
 withServerUnless(
   without('git'),
-  'git clones from git daemon, which inetd would start',
+  'program: git can clone from git daemon --inetd',
   (t) => {
     directory = shortDirectory(t)
     return {

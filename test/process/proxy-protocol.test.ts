@@ -1,4 +1,4 @@
-/** Kids behind a real HAProxy that sends PROXY headers, and a client that only pretends. */
+/** Kids behind a real HAProxy that sends PROXY headers, and an untrusted client that forges one. */
 
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -14,11 +14,11 @@ import { handler, type Served, withServer } from '../harness/served.js'
 import { startPeer, without } from './peers.js'
 import { withServerUnless } from './usual.js'
 
-/** HAProxy in front of the server, with a port for each way of sending the header. */
+/** Starts HAProxy in front of the server, with one port per header version. */
 async function startHaproxy(t: Test, served: Served, ways: readonly string[]) {
   const listeners: Listener[] = []
   for (const way of ways) {
-    // Opened here, so that nobody else has the port in between.
+    // Opened here and inherited, so that no other process can take the port first.
     listeners.push(await openListener({ kind: 'tcp', name: way, host: '127.0.0.1', port: 0 }, 16))
   }
   const file = join(shortDirectory(t), 'haproxy.cfg')
@@ -43,16 +43,16 @@ const required = { proxyProtocol: 'required', kids: 1, slots: 8 } as const
 
 withServerUnless(
   without('haproxy'),
-  'a handler behind HAProxy sees the client as HAProxy does',
+  'PROXY protocol: a handler behind HAProxy sees the original client address',
   { ...handler('tells-its-client'), ...required },
   async (t, served) => {
     const { ports, stop } = await startHaproxy(t, served, ['send-proxy', 'send-proxy-v2'])
     for (const port of ports) {
-      // Another address than HAProxy's own, so that they cannot be taken for each other.
+      // Connect from a different address than HAProxy's, so that the two cannot be confused.
       const socket = connectTo(placeOf(port), { localAddress: '127.0.0.2' }).end('hello')
       await once(socket, 'connect')
       const from = socket.localPort
-      const answer = await within(text(socket), 'an answer by way of HAProxy')
+      const answer = await within(text(socket), 'a response through HAProxy')
       t.equal(answer, `127.0.0.2 ${from} 127.0.0.1 ${port} hello`)
     }
     await stop()
@@ -60,7 +60,7 @@ withServerUnless(
 )
 
 withServer(
-  'nobody is believed who is not one of trustedProxies',
+  'PROXY protocol: a peer outside trustedProxies is rejected',
   { ...handler('tells-its-client'), ...required, trustedProxies: '10.0.0.0/8 unix' },
   async (t, served) => {
     const send = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'

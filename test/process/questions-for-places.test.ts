@@ -1,4 +1,4 @@
-/** What a kid may write on the pipe on which it asks for listeners, where programs open these: it harms nobody but that kid. */
+/** Whatever a kid writes to its pipe for listen requests, it can harm only itself. */
 
 import { existsSync } from 'node:fs'
 import { signal } from '../harness/processes.js'
@@ -10,35 +10,39 @@ const options = {
   kids: 2,
 }
 
-/** Has some kid write it; gives the pid. */
+/** Makes some kid write the text to the pipe, and returns its pid. */
 async function write(served: Served, text: string): Promise<number> {
   return Number((await served.ask({ send: text })).text)
 }
 
-/** Questions that have their form. Nobody reads the answers. */
+/** Well-formed but nonsensical requests. The kid does not read the replies. */
 const lawful: readonly string[] = [
   'close 7\n',
   'close 999999\n',
-  // One that it has, and then has no more.
+  // Closes a listener that it has, and then closes it again.
   'close 0\nclose 0\n',
   'listen \x00\nlisten 127.0.0.1:65536\nlisten fd:1\nlisten fd:999\nlisten systemd\n',
   'listen unix:/nowhere/s\nlisten 127.0.0.1:0?tls\nexport 0\n',
-  // More than the pipe for the answers holds.
+  // More replies than the pipe can hold.
   'listen 127.0.0.1:0\nclose 8\n'.repeat(5_000),
 ]
 
-withServer('questions that make no sense are answered', options, async (t, served) => {
-  const kids = served.living
-  for (const text of lawful) {
-    t.ok(kids.includes(await write(served, text)), `a kid has written ${text.slice(0, 20)}`)
-  }
-  // The parent has heard all of them once it has heard what this kid says next.
-  t.ok(kids.includes(await write(served, 'close 7\n')))
-  t.strictSame(served.living, kids, 'the same kids serve')
-})
+withServer(
+  'listen requests: nonsensical ones are answered and harm no kid',
+  options,
+  async (t, served) => {
+    const kids = served.living
+    for (const text of lawful) {
+      t.ok(kids.includes(await write(served, text)), `a kid has written ${text.slice(0, 20)}`)
+    }
+    // Once the parent has handled this request, it has handled all earlier ones.
+    t.ok(kids.includes(await write(served, 'close 7\n')))
+    t.strictSame(served.living, kids, 'the same kids serve')
+  },
+)
 
 withServer(
-  'a kid dies while it waits for answers',
+  'listen requests: the server survives a kid that dies while waiting for replies',
   {
     ...options,
     logs: [/^kid \d+ ended by SIGKILL$/],
@@ -53,7 +57,7 @@ withServer(
 )
 
 withServer(
-  'a program listens when the server has closed all its places',
+  'listen requests: nothing is opened after the server has closed its listeners',
   (t) => ({ ...options, kids: 1, env: { AT: socketPath(t) } }),
   async (t, served) => {
     const { AT = '' } = served.server.options.env
@@ -64,7 +68,7 @@ withServer(
     client.say(`listen unix:${AT}\n`)
     await client.outcome
     await stopped
-    t.notOk(existsSync(AT), 'it is not opened any more')
+    t.notOk(existsSync(AT), 'the socket was not created')
   },
 )
 
@@ -77,7 +81,7 @@ const unlawful: readonly string[] = [
 ]
 
 withServer(
-  'a kid that writes what is no question is killed',
+  'listen requests: a kid that sends a malformed one is killed',
   {
     ...options,
     logs: [/^killed kid \d+: protocol/],
@@ -90,6 +94,6 @@ withServer(
       await served.event('gone', () => true, i + 1)
       await served.event('idle', () => true, options.kids + i + 1)
     }
-    t.equal(served.seen('kill').length, unlawful.length, 'each once')
+    t.equal(served.seen('kill').length, unlawful.length, 'one kill per malformed request')
   },
 )

@@ -1,11 +1,11 @@
-/** Kids that have served their time, and reloads, seen from a program that embeds the server; run with the other tests. */
+/** Recycling and reloading kids, as seen by a program that embeds the server. */
 
 import { handler, type Served, withServer } from '../harness/served.js'
 
-/** While a successor is on its way on a busy machine, connections may wait. */
+/** On a loaded machine, connections may wait while a replacement starts. */
 const mayLog = [/^overload/]
 
-/** Connections one after the other; how many each pid has answered, in the order of their first. */
+/** Makes connections one after another, and counts the responses per pid. */
 async function tally(served: Served, connections: number): Promise<Map<string, number>> {
   const answers = new Map<string, number>()
   for (let i = 0; i < connections; i++) {
@@ -18,7 +18,7 @@ async function tally(served: Served, connections: number): Promise<Map<string, n
 
 for (const pick of ['warm', 'fair'] as const) {
   withServer(
-    `with maxConnections 3 each kid answers exactly 3, ${pick}`,
+    `maxConnections 3: each kid serves exactly 3, with pick ${pick}`,
     {
       ...handler('says-its-pid'),
       kids: 2,
@@ -43,7 +43,7 @@ for (const pick of ['warm', 'fair'] as const) {
 }
 
 withServer(
-  'under load nobody is lost to recycling',
+  'maxConnections: recycling under load loses no client',
   { ...handler('says-its-pid'), kids: 2, slots: 4, maxConnections: 10, mayLog },
   async (t, served) => {
     const clients = Array.from({ length: 8 }, () => tally(served, 12))
@@ -58,7 +58,7 @@ withServer(
 )
 
 withServer(
-  'a kid that has too much memory is replaced',
+  'maxRss: a kid that exceeds it is replaced',
   { ...handler('leaks'), kids: 1, maxRss: '150MB', mayLog },
   async (t, served) => {
     await tally(served, 4)
@@ -71,7 +71,7 @@ withServer(
 )
 
 withServer(
-  'a server on demand finds out at a reload that the new handler does not load',
+  'reload: a server without running kids still detects a handler that does not load',
   {
     ...handler('says-its-pid'),
     minSpare: 0,
@@ -80,7 +80,7 @@ withServer(
     mayLog: [/./],
   },
   async (t, served) => {
-    t.equal(served.living.length, 0, 'nobody has connected')
+    t.equal(served.living.length, 0, 'no kid runs before the first client')
     const { env } = served.server.options
     const broken = { ...handler('throws-on-import'), minSpare: 0, maxKids: 2, env }
     await t.rejects(served.server.reload({ ...broken, listen: '127.0.0.1:0' }), {

@@ -1,4 +1,4 @@
-/** What a parent does if the system refuses it a process or a signal: it says so, and serves on. */
+/** If the system refuses a spawn or a signal, the parent logs that and keeps working. */
 
 import { test } from 'tap'
 import { limitDescriptors } from '../faults/shortage.js'
@@ -9,7 +9,7 @@ import { noOtherUser } from './another-user.js'
 import { Deploy, Signalled } from './deploy.js'
 import { without } from './peers.js'
 
-test('an upgrade for which descriptors are short fails, and the old parent goes on', {
+test('upgrade: fails cleanly on EMFILE, and the old parent keeps serving', {
   skip: without('prlimit'),
 }, async (t) => {
   const deploy = new Deploy(t)
@@ -41,7 +41,7 @@ test('an upgrade for which descriptors are short fails, and the old parent goes 
   await server.end(t)
 })
 
-test('a parent that may not signal its kids ends them by their pipes', {
+test('stop: a parent that may not signal its kids stops them through their pipes', {
   skip: noOtherUser || without('setpriv'),
 }, async (t) => {
   const how = { node: 'setpriv', flags: ['--bounding-set', '-kill', process.execPath] }

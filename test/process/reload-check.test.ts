@@ -1,4 +1,4 @@
-/** The library's `reload()` on real traffic: the default check, a canary, and `promote()`. */
+/** The library's `reload()` under real traffic: the default check, a canary, and `promote()`. */
 
 import { once } from 'node:events'
 import { KidError, UsageError } from 'preforkd'
@@ -12,14 +12,14 @@ const release = (body: string) => ({
 
 let site: Site
 withServer(
-  'reload() refuses a release that answers 500, and promote() completes a canary',
+  'reload() rejects a release that responds with 500, and promote() completes a canary',
   (t) => {
     site = new Site(t)
     site.link('one', release("res.end('one')"))
     return {
       app: site.path('current', 'server.js'),
       kids: 1,
-      // The scoreboard counts the responses. Its option ties this test to that feature.
+      // The scoreboard counts the responses. Setting its option ties this test to that feature.
       slowAfter: 'off',
       logs: [/^reload failed/],
     }

@@ -1,4 +1,7 @@
-/** The requests of real kids as their parent sees them: how many, how fast, and what a kid was serving when it died. */
+/**
+ * The parent's view of real kids' requests: counts, durations, and what a kid was serving when it
+ * died.
+ */
 
 import { ask, Connection } from '../clients/http.js'
 import { adminAt, ask as askAdmin, askUntil } from '../features/admin/asking.js'
@@ -12,7 +15,7 @@ const app = { ...httpApp('does-as-told'), slots: 4 }
 let control = ''
 
 withServer(
-  'requests are counted, also those of kids that have gone',
+  'request counts survive the exit of their kid',
   (t) => {
     control = socketPath(t)
     return { ...app, control, status: '127.0.0.1:0' }
@@ -50,7 +53,7 @@ withServer(
 )
 
 withServer(
-  'a kid that dies has left word of what it was serving',
+  'the log names the requests that a kid was serving when it died',
   () => ({
     ...app,
     maxOrders: 1,
@@ -71,21 +74,21 @@ withServer(
 
 for (const [what, options, words, total] of [
   [
-    'a program that listens',
+    'a program that calls listen()',
     { app: fixture('listening/computes.js') },
     'GET / HTTP/1.0\r\n\r\n',
     1,
   ],
   [
-    'a handler of SCGI',
+    'an SCGI handler',
     { ...handler('speaks-scgi'), protocol: 'scgi' },
     request('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' }),
     1,
   ],
-  ['a handler of plain connections', handler('says-its-pid'), 'hello', undefined],
+  ['a plain TCP handler', handler('says-its-pid'), 'hello', undefined],
 ] as const) {
   withServer(
-    `${what} has ${total === undefined ? 'no requests' : 'its requests counted too'}`,
+    `request counts: ${what} ${total === undefined ? 'has none' : 'has them too'}`,
     (t) => ({ ...options, kids: 1, control: socketPath(t) }),
     async (_, served) => {
       const client = served.client()
@@ -99,10 +102,10 @@ for (const [what, options, words, total] of [
 }
 
 withServer(
-  'a handler learns how long its client has waited for a kid',
+  'kid.waited: is the time that the client waited for a kid',
   () => ({ ...handler('says-what-it-waited'), kids: 1 }),
   async (t, served) => {
-    // The kernel's clock goes in steps of up to so many milliseconds.
+    // The resolution of the kernel's clock, in milliseconds.
     const step = 10
     const before = performance.now()
     const first = served.client()
@@ -110,7 +113,7 @@ withServer(
     const begun = performance.now()
     const second = served.client()
     second.socket.write('x')
-    // Nothing tells that it waits, except that others of this age are served.
+    // The overload event is the only sign that the second client is waiting.
     await served.event('overload', ({ on }) => on)
     await pass(50)
     first.socket.write('x')
@@ -121,7 +124,7 @@ withServer(
 )
 
 withServer(
-  'a request that takes long is named while it does, with what its kid does',
+  'slowAfter: a slow request is logged while it runs, with the state of its kid',
   () => ({
     ...app,
     slowAfter: 300,
@@ -144,7 +147,7 @@ withServer(
 )
 
 withServer(
-  'a slow request that has ended before anybody looked is named too',
+  'slowAfter: a slow request is logged even if it ends before the next check',
   () => ({
     ...app,
     slowAfter: 200,

@@ -1,4 +1,4 @@
-/** SCGI in real kids: no bad request harms one, and behind nginx and lighttpd they serve, slow clients and lost ones too. */
+/** SCGI in real kids: bad requests, and slow or disconnecting clients behind nginx and lighttpd. */
 
 import { createHash, randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -14,13 +14,13 @@ import { withServerUnless } from './usual.js'
 
 const options = { ...handler('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
 
-/** Both kinds of handlers must answer the same. */
+/** Both kinds of handler must respond identically. */
 const kinds = [
-  ['by events', options],
-  ['by blocking', { ...options, ...handler('speaks-scgi-and-blocks'), blocking: 'on' }],
+  ['async SCGI', options],
+  ['blocking SCGI', { ...options, ...handler('speaks-scgi-and-blocks'), blocking: 'on' }],
 ] as const
 
-/** What a client says over one connection, and the text that comes back. */
+/** Sends bytes over one connection, and returns the response or the kind of failure. */
 async function say(served: Served, bytes: Buffer, end = false): Promise<string> {
   const client = served.client()
   client.socket.write(bytes)
@@ -33,7 +33,7 @@ const pidRequest = request('', { REQUEST_URI: '/pid' })
 
 for (const [how, options] of kinds) {
   const failing = { ...options, logs: [/^the SCGI handler failed$/] }
-  withServer(`${how}: the kid outlives every bad request`, failing, outlives)
+  withServer(`${how}: the kid survives every bad request`, failing, outlives)
 }
 
 async function outlives(t: Test, served: Served): Promise<void> {
@@ -49,7 +49,7 @@ async function outlives(t: Test, served: Served): Promise<void> {
   const throwing = await say(served, request('', { REQUEST_URI: '/throws' }))
   t.match(throwing, /^Status: 500 Internal Server Error\r\n/, 'a handler that throws')
   const gone = served.client()
-  // Others before it have had a body too.
+  // Earlier requests have logged this line too.
   const begun = () => served.log.filter(({ msg }) => msg === 'the body begins').length
   const before = begun()
   gone.socket.write(body.subarray(0, -1))
@@ -62,14 +62,14 @@ async function outlives(t: Test, served: Served): Promise<void> {
   t.equal(done + cut + skipped, accepted - held)
   t.equal(lost, 0)
   const refusals = served.log.filter(({ level, msg }) => level === 20 && refusal.test(msg))
-  t.ok(refusals.length > badRequests.length, 'and the log tells of each at level debug')
+  t.ok(refusals.length > badRequests.length, 'each bad request is logged at debug level')
 }
 
 const refusal = /^(an SCGI request was refused|the connection has ended: )/
 
 for (const [how, options] of kinds) {
   withServer(
-    `${how}: the time limits of a server hold for what its handler speaks`,
+    `${how}: headersTimeout applies to the SCGI header`,
     { ...options, headersTimeout: 500 },
     async (t, served) => {
       t.match(await say(served, Buffer.from('24:CONT')), /^Status: 408 Request Timeout/)
@@ -78,18 +78,18 @@ for (const [how, options] of kinds) {
   )
 }
 
-/** What a web server in front is told: the sockets to take and the two to pass on to. */
+/** The addresses for the web server in front: one to listen on and two to forward to. */
 interface Front {
   readonly directory: string
-  /** Where HTTP is served; what begins with /unix and /tcp goes on to the one or the other. */
+  /** Its HTTP socket. Paths under /unix and /tcp are forwarded to the matching backend. */
   readonly socket: string
   readonly unix: string
   readonly port: number
 }
 
-/** A web server in the foreground. */
+/** A web server that runs in the foreground. */
 interface WebServer {
-  /** Whether it passes bodies on as they come; else it waits until it has them. */
+  /** Whether it streams request bodies instead of buffering them. */
   readonly streams: boolean
   readonly name: string
   config(front: Front): string
@@ -137,7 +137,10 @@ const lighttpd: WebServer = {
 
 const hashOf = (body: Buffer) => createHash('sha256').update(body).digest('hex')
 
-/** Every kind of request through a web server; the one slot is free again after each. */
+/**
+ * Sends every kind of request through a web server, and checks that the single slot is freed after
+ * each.
+ */
 async function throughFront(
   t: Test,
   served: Served,
@@ -149,7 +152,9 @@ async function throughFront(
   const pidOfKid = () => bodyOf(socket, `${way}/pid`)
   const bodies = () => served.log.filter(({ msg }) => msg === 'the body begins').length
   const large = randomBytes(10_000_000)
-  /** Sends half of a body of 200 kB, and settles when the handler has something of it, or has no part in it. */
+  /**
+   * Sends half of a 200 kB body, and waits until the handler or the buffering web server has it.
+   */
   const sendHalf = async () => {
     const before = bodies()
     const connection = new Connection(socket)
@@ -179,13 +184,13 @@ async function throughFront(
   await slow.connection.leave()
 
   await (await sendHalf()).connection.leave()
-  t.equal(await pidOfKid(), pid, 'a client that goes away while it sends')
+  t.equal(await pidOfKid(), pid, 'a client that disconnects while sending')
 
   const reader = new Connection(socket)
   t.match(await reader.ask({ path: `${way}/endless`, taking: () => reader.leave() }), {
     failed: 'left',
   })
-  t.equal(await pidOfKid(), pid, 'a client that goes away while it reads')
+  t.equal(await pidOfKid(), pid, 'a client that disconnects while reading')
 }
 
 const fronts = [nginx, lighttpd].flatMap((server) => kinds.map((kind) => ({ server, kind })))
@@ -193,7 +198,7 @@ for (const { server, kind } of fronts) {
   const [how, options] = kind
   withServerUnless(
     without(server.name),
-    `${how}: ${server.name} in front of kids, over a Unix socket and over TCP`,
+    `${how}: works behind ${server.name}, over a Unix socket and over TCP`,
     (t) => ({ ...options, listen: [`unix:${join(shortDirectory(t), 's')}`, '127.0.0.1:0'] }),
     async (t, served) => {
       const [unix, tcp] = served.server.addresses

@@ -1,4 +1,7 @@
-/** Programs that encrypt or speak HTTP/2: their idle connections hold no slot, and their clients hear when a kid leaves. */
+/**
+ * Programs with their own TLS or HTTP/2 servers: idle connections hold no slot, and a drain loses
+ * no request.
+ */
 
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect } from 'node:http2'
@@ -14,18 +17,18 @@ const options = {
   listen: [...'abc'].map((name) => `${name}=127.0.0.1:0`),
 }
 
-/** A connection of HTTP/1 with TLS. */
+/** Opens an HTTP/1 connection over TLS. */
 function kept(served: Served, listener = 0, handshake: ConnectionOptions = {}): Connection {
   return new Connection({ ...placeOf(served, listener), secure: true, handshake })
 }
 
-/** The body of an answer of HTTP/2. */
+/** Returns the body of an HTTP/2 response. */
 function askBy(session: ClientHttp2Session, path: string): Promise<string> {
   return within(text(session.request({ ':path': path })), 'an answer')
 }
 
 withServer(
-  'connections that are encrypted or speak HTTP/2 hold a slot only while they have requests',
+  'app: TLS and HTTP/2 connections hold a slot only during requests',
   { ...options, kids: 1, slots: 1, logs: [/the app failed/] },
   async (t, served) => {
     const first = kept(served)
@@ -57,13 +60,19 @@ withServer(
     const chat = connectTo({ ...placeOf(served), secure: true })
     chat.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: chat\r\n\r\n')
     t.match(String(await within(once(chat, 'data'), 'a welcome')), /welcome$/)
-    await served.until(() => served.counters.detached === 1, 'it to give back its slot')
+    await served.until(
+      () => served.counters.detached === 1,
+      'the upgraded connection to release its slot',
+    )
     t.equal((await first.ask('/0')).text, 'HTTP/1.1')
     for (const one of [first.socket, fallback.socket, chat, secure, plain]) one.destroy()
   },
 )
 
-/** Whether a client resumes its session, and the session that it has then. TLS 1.2 gives one with the handshake. */
+/**
+ * Connects, and returns whether the session was resumed and the current session. TLS 1.2 delivers
+ * that with the handshake.
+ */
 async function visit(served: Served, session?: Buffer) {
   const connection = kept(served, 0, { session, maxVersion: 'TLSv1.2' })
   const socket = connection.socket as TLSSocket
@@ -75,7 +84,7 @@ async function visit(served: Served, session?: Buffer) {
 
 for (const keys of [undefined, 'own']) {
   withServer(
-    `a client resumes its session at every kid, ${keys === undefined ? 'by shared keys' : 'by the keys of the program'}`,
+    `app: a TLS session resumes at every kid, ${keys === undefined ? 'with shared ticket keys' : 'with the ticket keys of the program'}`,
     { ...options, appArgs: keys === undefined ? [] : [keys], kids: 3, pick: 'fair' },
     async (t, served) => {
       const { session } = await visit(served)
@@ -86,18 +95,22 @@ for (const keys of [undefined, 'own']) {
       }
       t.equal(await resumed(), 6)
       await served.server.reload()
-      t.equal(await resumed(), keys === undefined ? 0 : 6, 'a reload may change who is let in')
+      t.equal(
+        await resumed(),
+        keys === undefined ? 0 : 6,
+        "a reload renews shared keys, but not the program's own",
+      )
     },
   )
 }
 
 withServer(
-  'clients of HTTP/2 lose nothing when the kid leaves',
+  'app: HTTP/2 clients lose no request in a reload',
   { ...options, kids: 1 },
   async (t, served) => {
     let answers = 0
     let isOver = false
-    /** Asks again and again, by a new connection whenever the server has said goodbye to the last. */
+    /** Sends requests in a loop, and reconnects after each GOAWAY. */
     const client = async (address: string) => {
       let session: ClientHttp2Session | undefined
       while (!isOver) {
@@ -105,7 +118,7 @@ withServer(
           session = connect(address, { rejectUnauthorized: false })
         }
         const answer = await askBy(session, '/2').catch((error) => {
-          // The client itself refuses to send what it has begun just when it hears the goodbye.
+          // The client itself refuses a stream that it started just as the GOAWAY arrived.
           if (!/REFUSED_STREAM/.test(error.message)) throw error
         })
         if (answer === undefined) continue
@@ -131,13 +144,13 @@ withServer(
 )
 
 withServer(
-  'an answer that ends its connection comes whole, although the client has sent more',
+  'app: a closing response arrives in full although the client keeps sending',
   { ...options, kids: 1 },
   async (t, served) => {
     const socket = connectTo({ ...placeOf(served), secure: true })
     socket.write('GET /large HTTP/1.1\r\nHost: a\r\n\r\n')
     let length = 0
-    // What the kid has not read when it closes the connection would reset it.
+    // Closing with unread data would reset the connection.
     for await (const part of socket) {
       length += (part as Buffer).length
       if (socket.writable) socket.write('GET /0 HTTP/1.1\r\nHost: a\r\n\r\n')

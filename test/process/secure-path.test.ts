@@ -1,11 +1,11 @@
-/** A program of HTTPS at a Unix socket, whose clients have no addresses. */
+/** An HTTPS program on a Unix socket, whose clients have no addresses. */
 
 import { ask, Connection } from '../clients/http.js'
 import { placeOf } from '../clients/tcp.js'
 import { fixture, socketPath, withServer } from '../harness/served.js'
 
 withServer(
-  'an idle client by a Unix socket need not end before the next has the slot',
+  'app: an idle HTTPS client on a Unix socket does not hold the slot',
   (t) => {
     const path = socketPath(t)
     const app = fixture('listening/secure-path.js')
@@ -15,9 +15,9 @@ withServer(
     const place = { ...placeOf(served), secure: true }
     const first = new Connection(place)
     t.match(await first.ask(), { status: 200 })
-    t.match(await ask(place), { status: 200 }, 'another')
-    // Node.js ends an idle connection after some seconds, which would free the slot too.
-    t.match(await first.ask(), { status: 200 }, 'the first again')
+    t.match(await ask(place), { status: 200 }, 'a second client is served')
+    // Proves that the slot was not freed by Node's keep-alive timeout instead.
+    t.match(await first.ask(), { status: 200 }, 'the first connection is still open')
     await first.leave()
   },
 )

@@ -1,4 +1,4 @@
-/** Clients that say something and go, in every way there is: all are served, and no kid stays busy with one that is gone. */
+/** Clients that close in every possible way are all served, and leave no slot occupied. */
 
 import { test } from 'tap'
 import { get } from '../features/http/serving.js'
@@ -10,12 +10,18 @@ import { type Invitation, receive } from './guests.js'
 import { isInstalled } from './peers.js'
 import { isIdle } from './usual.js'
 
-/** In milliseconds, after the last client was served, and for a graceful stop when all have gone; a busy machine needs four times as long as an idle one. */
+/**
+ * The limit for becoming idle, and for the graceful stop. A loaded machine needs four times as long
+ * as an idle one.
+ */
 const soon = 4_000
 
-/** A server that has had so many guests is soon at rest, also while some of them stay, and stops soon when they have gone. */
+/**
+ * Tests that a server becomes idle soon after a mix of clients, even while some stay connected, and
+ * then stops quickly.
+ */
 function outlives(title: string, options: ServerOptions, invitation: Invitation): void {
-  // Who has ended its side and then waits in a queue, as some guests do, would pass for gone.
+  // Some clients half-close and then wait in the backlog, and skipGone would treat them as gone.
   withServer(title, { kids: 4, skipGone: 'off', ...options }, async (t, served) => {
     const { count } = invitation
     const { failures, leave } = await receive(served, invitation)
@@ -36,37 +42,44 @@ function outlives(title: string, options: ServerOptions, invitation: Invitation)
 
 const greeting = { words: 'hello\r\n', answer: /^\d+\n$/ }
 
-outlives("a handler that only answers, as README's does", handler('says-its-pid'), {
+outlives('no slot leaks: a handler that only responds, as in the README', handler('says-its-pid'), {
   ...greeting,
   count: 1_000,
 })
 
 outlives(
-  'with several slots',
+  'no slot leaks: several slots',
   { ...handler('says-its-pid'), slots: 8 },
   { ...greeting, count: 200 },
 )
 
-outlives('a stream that is piped to the socket', handler('pipes-a-stream'), {
+outlives('no slot leaks: a stream piped to the socket', handler('pipes-a-stream'), {
   ...greeting,
   count: 100,
 })
-
-outlives('a handler that takes all listeners away', handler('answers-without-listeners'), {
-  ...greeting,
-  count: 100,
-})
-
-outlives('connections that were detached', handler('answers-detached'), { ...greeting, count: 100 })
 
 outlives(
-  'examples/slow',
+  'no slot leaks: a handler that removes all listeners',
+  handler('answers-without-listeners'),
+  {
+    ...greeting,
+    count: 100,
+  },
+)
+
+outlives('no slot leaks: detached connections', handler('answers-detached'), {
+  ...greeting,
+  count: 100,
+})
+
+outlives(
+  'no slot leaks: examples/slow',
   { handler: fixture('../../examples/slow/handler.js'), env: { SLOW_MS: '5' } },
   { words: 'hello\r\n', answer: /^kid \d took 5 ms\n$/, count: 100 },
 )
 
 outlives(
-  'behind a proxy that says whose connection it is',
+  'no slot leaks: behind the PROXY protocol',
   { ...handler('says-its-pid'), proxyProtocol: 'required' },
   {
     words: 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nhello\r\n',
@@ -76,7 +89,7 @@ outlives(
 )
 
 outlives(
-  'SCGI',
+  'no slot leaks: SCGI',
   { ...handler('speaks-scgi'), protocol: 'scgi' },
   {
     words: request('', { REQUEST_URI: '/pid' }),
@@ -91,17 +104,17 @@ const asksForUpgrade = get(
 )
 
 outlives(
-  'an upgrade that a handler refuses',
+  'no slot leaks: a rejected upgrade',
   { handler: fixture('apps/refuses-upgrades.js'), protocol: 'http' },
   { words: asksForUpgrade, answer: /^HTTP\/1\.1 400 .*\r\n\r\n$/s, count: 200 },
 )
 
-/** Closes with 1000, as a client does: masked, here with zeros. */
+/** A client's WebSocket close frame with code 1000, masked with zeros. */
 const closeFrame = '\x88\x82\0\0\0\0\x03\xe8'
 
 if (isInstalled('ws')) {
   outlives(
-    'WebSockets that the package ws has ended',
+    'no slot leaks: WebSockets closed by the ws package',
     { handler: fixture('apps/ws.js'), protocol: 'http' },
     {
       words: Buffer.from(asksForUpgrade + closeFrame, 'latin1'),
@@ -110,7 +123,7 @@ if (isInstalled('ws')) {
     },
   )
   outlives(
-    'WebSockets that the package ws refuses',
+    'no slot leaks: WebSockets rejected by the ws package',
     { handler: fixture('apps/ws.js'), protocol: 'http' },
     {
       words: asksForUpgrade.replace('Version: 13', 'Version: 1'),
@@ -119,7 +132,7 @@ if (isInstalled('ws')) {
     },
   )
 } else {
-  void test('WebSockets that the package ws has ended', {
+  void test('no slot leaks: WebSockets closed by the ws package', {
     skip: 'ws not installed',
   }, async () => {})
 }

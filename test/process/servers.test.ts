@@ -1,4 +1,7 @@
-/** Servers that accept by themselves on inherited listeners: supervised, restarted, reloaded, drained; run with the other tests. */
+/**
+ * Servers that accept on inherited listeners themselves (option `server`): startup, restart, reload
+ * and drain.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +14,7 @@ import { withServerUnless } from './usual.js'
 
 const takesFd = fixture('servers/takes-fd.js')
 
-/** A server in the way of chaussette: the descriptor's number is an argument. */
+/** Options for a chaussette-style server, which takes its descriptor as an argument. */
 function given(changes: Partial<ServerOptions> = {}): ServerOptions {
   return {
     server: `${process.execPath} ${takesFd} --fd $(preforkd.sockets.web)`,
@@ -22,7 +25,7 @@ function given(changes: Partial<ServerOptions> = {}): ServerOptions {
 }
 
 withServer(
-  'servers find the listener by its name, and nothing else',
+  "server: gets the named listener's descriptor, and no other settings",
   given(),
   async (t, served) => {
     const { text } = await served.ask({ send: 'hello' }, 1)
@@ -37,7 +40,7 @@ withServer(
 )
 
 withServer(
-  'a server whose command names no listener is told of all of them as systemd tells it',
+  "server: gets systemd's LISTEN_FDS if its command names no listener",
   given({ server: [process.execPath, takesFd, '--fd', '3'] }),
   async (t, served) => {
     t.match((await served.ask({ send: 'hello' })).text, /^\d+ on 3: 2 other:web true none\n$/)
@@ -45,7 +48,7 @@ withServer(
 )
 
 withServer(
-  'one that dies is replaced, and its successor serves',
+  'server: one that dies is replaced',
   given({ kids: 1, logs: [/^kid 1 ended with exit code 9$/] }),
   async (t, served) => {
     await served.ask({ send: 'die' }, 1)
@@ -56,12 +59,12 @@ withServer(
 )
 
 withServer(
-  'a reload starts new ones, tells the old to leave, and refuses nobody',
+  'server: a reload starts new ones, drains the old ones and refuses no client',
   given({ kids: 1, server: [process.execPath, takesFd, '--fd', '((preforkd.sockets.WEB))'] }),
   async (t, served) => {
     const held = served.client({}, 1)
     await held.connected
-    // Somebody is served meanwhile, whoever it is by.
+    // Clients are served throughout, by either generation.
     const reloaded = served.server.reload()
     while (served.server.status().kids.every(({ generation }) => generation < 2)) {
       t.equal((await served.ask({ send: 'hello' }, 1)).result, 'ok')
@@ -76,12 +79,12 @@ withServer(
 )
 
 withNewServer(
-  'servers start one after the other, warmupDelay apart',
+  'server: kids start warmupDelay apart',
   given({ kids: 3, warmupDelay: 200 }),
   async (t, served) => {
     const begun = performance.now()
     await served.server.start()
-    // Each may be told late, but none is early.
+    // An event may be late, but never early.
     const after = served.seen('spawn').map(({ at }) => at - begun)
     t.equal(after.length, 3)
     for (const [i, time] of after.entries()) t.ok(time >= 200 * i - 1, `after ${time} ms`)
@@ -89,7 +92,7 @@ withNewServer(
 )
 
 withNewServer(
-  'a name that no listener has is refused before anything is started',
+  'server: an unknown listener name is rejected before anything starts',
   given({ server: 'true $(preforkd.sockets.wbe)' }),
   async (t, served) => {
     await t.rejects(served.server.start(), {
@@ -101,7 +104,7 @@ withNewServer(
 )
 
 withNewServer(
-  'a server that ends at once cannot start, and what it said is in the error',
+  'server: one that exits at once fails the start with its stderr',
   given({ server: 'sh -c "echo no such thing >&2; exit 3"', kids: 1, mayLog: [/^no such thing$/] }),
   async (t, served) => {
     await t.rejects(served.server.start(), { name: 'KidError', message: /no such thing/ })
@@ -117,7 +120,7 @@ def app(environ, start_response):
 
 withServerUnless(
   without('gunicorn'),
-  'gunicorn serves on the listener it is given, and drains when told to',
+  'server: gunicorn serves on the inherited listener, and drains on stop',
   (t) => {
     const directory = shortDirectory(t)
     writeFileSync(join(directory, 'app.py'), app)
@@ -132,7 +135,7 @@ withServerUnless(
     t.equal(await bodyOf(served, '/hello'), `/hello ${arbiter}`)
     await served.server.stop()
     t.notOk(isAlive(arbiter))
-    t.match(served.counters.kills, {}, 'it has ended by itself')
-    await until(() => served.living.length === 0, 'nobody to be left')
+    t.match(served.counters.kills, {}, 'it exited without being killed')
+    await until(() => served.living.length === 0, 'all kids to exit')
   },
 )

@@ -1,11 +1,11 @@
-/** What a healthy server does with connections: one order each, spread, slots, choice of kids, several listeners. */
+/** How a healthy server distributes connections over kids and slots. */
 
 import { handler, socketPath, withServer } from '../harness/served.js'
 import { holding } from './usual.js'
 
 withServer(
-  'a hundred connections one after another are each accepted at the first order',
-  // On a busy machine an answer may take a while; that is not what is counted here.
+  '100 sequential connections are each accepted on the first order',
+  // A loaded machine may delay answers, which is not under test.
   { ...handler('says-its-pid'), kids: 8, lateAfter: 500 },
   async (t, served) => {
     const results = new Map<string, number>()
@@ -17,30 +17,30 @@ withServer(
     t.strictSame([...results], [['served', 100]])
     await served.until(() => served.counters.done === 100)
     const { accepted, empty, late, orders, unanswered } = served.counters
-    // On a busy machine an answer may take more than 5 ms; then others are asked as well.
+    // On a loaded machine an answer may be late, and then other kids are ordered too.
     t.match({ accepted, unanswered }, { accepted: 100, unanswered: 0 })
     t.ok(orders - accepted <= empty && empty <= late * 8, JSON.stringify(served.counters))
   },
 )
 
 withServer(
-  'connections at once are spread over the idle kids, one each',
+  'concurrent connections are spread over the idle kids, one each',
   { ...handler('holds'), kids: 8 },
   async (t, served) => {
     const clients = await holding(served, 8)
     const pids = await Promise.all(clients.map(({ answered }) => answered))
     t.equal(new Set(pids).size, 8)
-    // A client may be answered before the parent has read that it was accepted.
+    // A client may get its response before the parent has read the accept.
     await served.until(() => served.server.status().states.busy === 8)
   },
 )
 
 withServer(
-  'a kid with several slots takes as many connections, and kids are loaded evenly',
+  'a kid takes one connection per slot, and kids are loaded evenly',
   { ...handler('holds'), kids: 2, slots: 4, mayLog: [/overload/] },
   async (t, served) => {
     const clients = await holding(served, 8)
-    // A client may be answered before the parent has read that it was accepted.
+    // A client may get its response before the parent has read the accept.
     await served.until(() => served.server.status().states.busy === 2)
     t.match(served.server.status(), {
       states: { busy: 2 },
@@ -62,7 +62,7 @@ withServer(
 )
 
 withServer(
-  'a Unix socket serves as a TCP socket does',
+  'a Unix socket is served like a TCP socket',
   (t) => ({ ...handler('says-its-pid'), kids: 4, listen: `unix:${socketPath(t)}?mode=0600` }),
   async (t, served) => {
     for (let i = 0; i < 20; i++) t.equal((await served.ask()).result, 'ok')

@@ -1,4 +1,7 @@
-/** What the log says of kids that hang: the line of the app in which they do, and what else they wait for. */
+/**
+ * The log line for a blocked kid names the source line that it is stuck in, or what it is waiting
+ * for.
+ */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,17 +16,17 @@ import { listeningPorts } from './kernel.js'
 const file = fixture('listening/hangs.js')
 const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const
 
-/** The line of the fixture in which a text stands. */
+/** The number of the fixture's line that contains a text. */
 function lineOf(text: string): number {
   const lines = readFileSync(file, 'utf8').split('\n')
   return 1 + lines.findIndex((line) => line.includes(text))
 }
 
-/** Lets a kid hang, and returns what the log says when it is killed. */
+/** Blocks a kid, and returns the log line for its kill. */
 async function killed(served: Served, path: string) {
   const answer = ask(served, { path: `/${path}`, timeout: 60_000 })
   const { kid } = await served.event('order')
-  // A busy machine gives kids more time.
+  // On a loaded machine, kids are given more time.
   await served.until(() => served.seen('kill').length > 0, 'a kid to be killed', 60_000)
   const line = await served.logged(/^killed kid/)
   await answer
@@ -41,22 +44,22 @@ const places = [
 
 for (const [what, path, name, line] of places) {
   withServer(
-    `a kid that hangs in ${what} is killed with a line in the log that names the place`,
+    `hangTimeout: the log has the source line of a kid that is blocked in ${what}`,
     { ...app, kids: 1, logs },
     async (t, served) => {
       const found = await killed(served, path)
       const place = `${name} (${file}:${line}:`
       t.ok(found.stack[0]?.startsWith(place), `${found.stack[0]} begins with ${place}`)
       t.ok(found.line.msg.includes(`in ${place}`), found.line.msg)
-      t.strictSame(served.seen('kill')[0]?.stack, found.stack, 'the event tells the same')
+      t.strictSame(served.seen('kill')[0]?.stack, found.stack, 'the kill event has the same stack')
       const said = served.log.filter(({ msg }) => /debugger|inspector/i.test(msg))
-      t.strictSame(said, [], 'the log has no word of the inspector')
+      t.strictSame(said, [], 'the log does not mention the inspector')
     },
   )
 }
 
 withServer(
-  'a kid that waits for a program is killed with the name of the program in the log',
+  'hangTimeout: the log names the child process that a blocked kid is waiting for',
   { ...app, kids: 1, logs },
   async (t, served) => {
     const { line } = await killed(served, 'child')
@@ -65,11 +68,11 @@ withServer(
   },
 )
 
-/** How many ports a process listens at. */
+/** The number of ports on which a process listens. */
 const portsOf = (pid: number) => listeningPorts(pid).length
 
 withServer(
-  'a kid that only blocks for a while goes on as before, and its inspector is closed',
+  'a briefly blocked kid continues, and its inspector is closed again',
   { ...app, kids: 1 },
   async (t, served) => {
     t.equal(portsOf(served.pid(1)), 1, 'only the server listens')
@@ -83,7 +86,7 @@ withServer(
 )
 
 withNewServer(
-  'a kid that hangs in setup is killed with the place in the log',
+  'readyTimeout: the log has the source line of a kid that is blocked in setup',
   {
     ...handler('loops-in-setup'),
     kids: 1,
@@ -97,7 +100,7 @@ withNewServer(
   },
 )
 
-/** A handler in TypeScript, compiled with a source map beside it. */
+/** Compiles a TypeScript handler with an external source map. */
 function compiled(t: Test): string {
   const folder = shortDirectory(t)
   const source = `interface Never {
@@ -124,7 +127,7 @@ export default function serve(): void {
 }
 
 withServer(
-  'an app in TypeScript hangs in a line of its source',
+  'hangTimeout: the stack of a TypeScript app follows its source map',
   (t) => ({ handler: compiled(t), kids: 1, slots: 2, hangTimeout: 5_000, logs }),
   async (t, served) => {
     const { stack } = await killed(served, '')

@@ -1,4 +1,4 @@
-/** How a server begins and ends when a program embeds it, and what it keeps apart from that program. */
+/** Starting and stopping an embedded server, and its isolation from the embedding program. */
 
 import { createServer } from 'node:net'
 import { Worker } from 'node:worker_threads'
@@ -10,7 +10,7 @@ import { fixture, handler, withNewServer, withServer } from '../harness/served.j
 import { httpApp } from './usual.js'
 
 withNewServer(
-  'a server starts only once',
+  'start: a server can be started only once',
   { ...handler('says-its-pid'), kids: 1 },
   async (t, { server }) => {
     const first = server.start()
@@ -27,19 +27,19 @@ withNewServer(
 
 for (const [what, options, message] of [
   [
-    'allowHalfOpen that is neither true nor false',
+    'a non-boolean allowHalfOpen export',
     handler('half-open-is-a-word'),
     `handler ${fixture('handlers/half-open-is-a-word.js')} exports allowHalfOpen, but it is neither true nor false: string`,
   ],
   [
-    'an app that listens by itself',
+    'an exported app that calls listen()',
     httpApp('listens'),
     `the default export of handler ${fixture('apps/listens.js')} has called listen(): only export the app`,
   ],
-  ['a promise of an app that is rejected', httpApp('promised-in-vain.cjs'), /no database/],
+  ['a rejected promise of an app', httpApp('promised-in-vain.cjs'), /no database/],
 ] as const) {
   withNewServer(
-    `${what} fails the start`,
+    `start: fails for ${what}`,
     { ...options, kids: 1, mayLog: [/.*/] },
     async (t, served) => {
       t.match(await served.server.start().catch((cause) => cause), { name: 'KidError', message })
@@ -48,7 +48,7 @@ for (const [what, options, message] of [
 }
 
 withNewServer(
-  'a server that was told to stop while it starts serves those who wait, and is never ready',
+  'stop during start: waiting clients are served, and ready is never emitted',
   { ...handler('setup-is-awaited'), kids: 1 },
   async (t, served) => {
     const started = served.server.start()
@@ -57,14 +57,14 @@ withNewServer(
     await client.connected
     const stopped = served.server.stop()
     t.equal((await client.outcome).text, 'something\n')
-    await within(Promise.all([started, stopped]), 'the end')
+    await within(Promise.all([started, stopped]), 'the start and the stop to settle')
     t.strictSame(served.seen('ready'), [])
     t.notMatch(served.log.map(({ msg }) => msg).join('\n'), /^ready/m)
   },
 )
 
 withNewServer(
-  'a server that was stopped before it started has stopped, and does not start',
+  'stop before start: resolves, and the server can no longer start',
   { ...handler('says-its-pid') },
   async (t, { server }) => {
     t.equal(server.address, undefined)
@@ -77,12 +77,12 @@ withNewServer(
 )
 
 withNewServer(
-  'a stop does not wait for a kid that is not up yet',
+  'stop: does not wait for a kid that is blocked in setup',
   { ...handler('loops-in-setup'), kids: 1, mayLog: [/^kid 1 /] },
   async (_, served) => {
     const started = served.server.start()
     const { pid } = await served.event('spawn')
-    // Until then it may hear that it must leave.
+    // Before its loop starts, the kid could still react to `leave`.
     await until(() => (statOf(pid)?.cpu ?? 0) > 1_500, 'the kid to loop')
     await within(Promise.allSettled([served.server.stop(), started]), 'the server to stop', 5_000)
   },
@@ -90,7 +90,7 @@ withNewServer(
 
 for (const graceful of [true, false]) {
   withNewServer(
-    `a ${graceful ? 'graceful' : 'quick'} stop while kids are being set up does not wait for them for long`,
+    `stop: a ${graceful ? 'graceful' : 'quick'} one does not wait long for kids that are in setup`,
     { ...handler('setup-hangs'), kids: 2 },
     async (t, served) => {
       const started = served.server.start()
@@ -104,7 +104,7 @@ for (const graceful of [true, false]) {
 }
 
 withServer(
-  'asking to stop again hurries a graceful stop, and both are told of the end',
+  'stop: a quick stop overtakes a graceful one, and both calls resolve',
   { ...handler('never-ends'), kids: 1 },
   async (t, served) => {
     const held = served.client()
@@ -112,14 +112,18 @@ withServer(
     const patient = served.server.stop()
     await served.until(() => served.server.status().phase === 'leaving')
     const quick = served.server.stop({ graceful: false })
-    await within(Promise.all([patient, quick, served.server.closed]), 'all three', 3_000)
+    await within(
+      Promise.all([patient, quick, served.server.closed]),
+      'both stops and closed to resolve',
+      3_000,
+    )
     t.equal(served.seen('stop').length, 1)
     t.equal(served.counters.lost, 1)
   },
 )
 
 withServer(
-  'a graceful stop serves what was queued, refuses what comes later, and loses nothing',
+  'stop: a graceful one serves the backlog, refuses new clients and loses nothing',
   { ...handler('holds'), kids: 2, mayLog: [/overload/] },
   async (t, served) => {
     const clients = Array.from({ length: 10 }, () => served.client())
@@ -159,7 +163,7 @@ test('await using stops the server', async (t) => {
 })
 
 withServer(
-  'an event listener that throws is logged and changes nothing',
+  'an event listener that throws is logged and has no other effect',
   {
     ...handler('says-its-pid'),
     kids: 1,
@@ -178,7 +182,7 @@ withServer(
   },
 )
 
-test('a worker thread is refused in one sentence', async (t) => {
+test('start: in a worker thread, rejects with a one-line UsageError', async (t) => {
   const source = `
     const { parentPort } = require('node:worker_threads')
     import('preforkd').then(async ({ createPreforker }) => {
@@ -210,7 +214,7 @@ test('an address in use rejects with a ListenError, and kids are never spawned',
 })
 
 withServer(
-  'a stop that takes long says what it waits for',
+  'stop: a slow one logs what it is waiting for',
   { ...handler('holds'), kids: 2 },
   async (t, served) => {
     const held = served.client()
@@ -224,7 +228,7 @@ withServer(
 )
 
 withServer(
-  'a logger that was brought along says the name too, which a reload cannot change',
+  "name: is added to a custom logger's lines, and cannot change in a reload",
   { ...handler('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
   async (t, { server, log }) => {
     const message =
@@ -237,7 +241,7 @@ withServer(
 )
 
 withNewServer(
-  'a kid that has begun to end while it was set up does not say that it is up',
+  'start: a kid that begins to drain during setup never reports ready',
   { ...handler('ends-in-setup'), kids: 1, mayLog: [/^kid \d+ ended /, /no kid can start/] },
   async (t, served) => {
     await t.rejects(within(served.server.start(), 'the start to fail'), /no kid can start/)

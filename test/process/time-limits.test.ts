@@ -1,10 +1,11 @@
-/** Time limits on connections, and a parent that is itself held up: nobody is blamed for what was not theirs. */
+/** Connection timeouts, and that a stalled parent does not blame its kids for the delay. */
 
 import { get } from '../features/http/serving.js'
 import { hold, signal, within } from '../harness/processes.js'
 import { fixture, handler, withServer } from '../harness/served.js'
 
-// With several slots the kid ends the connection first, and is killed because even then that is not done.
+// With several slots, the kid closes the connection first, and is killed because its handler still
+// does not finish.
 for (const [slots, why] of [
   [
     1,
@@ -13,7 +14,7 @@ for (const [slots, why] of [
   [2, /^killed kid 1: connection timeout: .*: never ends; it was /],
 ] as const) {
   withServer(
-    `with slots ${slots} a connection that exceeds connectionTimeout ends with its kid, named by its label`,
+    `connectionTimeout: with slots ${slots}, the kid is killed and the log has the label`,
     {
       ...handler('never-ends'),
       ...{ kids: 1, slots, connectionTimeout: 400 },
@@ -39,7 +40,7 @@ for (const [protocol, served, loop, other] of [
   ['tcp', fixture('handlers/loops-when-told.js'), 'loop', '/other'],
 ] as const) {
   withServer(
-    `a ${protocol} server whose only kid loops for ever serves again after hangTimeout`,
+    `hangTimeout: a ${protocol} server recovers after its only kid loops forever`,
     {
       handler: served,
       protocol,
@@ -63,10 +64,10 @@ for (const [protocol, served, loop, other] of [
 }
 
 withServer(
-  'a parent that is held up in the check phase kills nobody',
+  'stalled parent: kills no kid after a stall in the check phase',
   { ...handler('says-its-pid'), kids: 2, acceptTimeout: 1_000 },
   async (t, served) => {
-    // Within the very turn of the loop in which the order goes out.
+    // In the same event loop turn in which the order is sent.
     served.server.once('order', () => setImmediate(() => hold(1_500)))
     t.equal((await served.ask()).result, 'ok')
     t.equal((await served.ask()).result, 'ok')
@@ -76,7 +77,7 @@ withServer(
 )
 
 withServer(
-  'a parent that is held up just before it looks at what is due reads what was said in the meantime',
+  'stalled parent: reads pending answers before it enforces deadlines',
   { ...handler('holds'), kids: 2, acceptTimeout: 1_000 },
   async (t, served) => {
     const first = served.client()
@@ -85,7 +86,8 @@ withServer(
     await signal(idle, 'SIGSTOP')
     const second = served.client()
     await served.event('order', undefined, 2)
-    // In one turn of the loop: a line has come, the turn is asked for, an answer is written while nobody looks.
+    // All in one turn: a status arrives and schedules a round, then the other kid answers while the
+    // parent is blocked.
     served.server.once('done', () => {
       process.kill(idle, 'SIGCONT')
       hold(1_500)
@@ -98,7 +100,7 @@ withServer(
 )
 
 withServer(
-  'a parent that is held up while kids start does not take them for dead',
+  'stalled parent: does not time out kids that are starting',
   { ...handler('says-its-pid'), startKids: 1, maxKids: 2, readyTimeout: 2_500 },
   async (t, served) => {
     const { pid } = served.server.status().kids[0] ?? {}
@@ -110,7 +112,7 @@ withServer(
 )
 
 withServer(
-  'a graceful stop waits for what is held, and for no longer than stopTimeout',
+  'stopTimeout: bounds how long a graceful stop waits for connections',
   {
     handler: fixture('handlers/never-ends.js'),
     kids: 1,

@@ -1,4 +1,7 @@
-/** TLS in real kids: who gets which certificate, who is let in, who resumes, and what becomes of those who speak otherwise. */
+/**
+ * TLS in real kids: certificate selection, client certificates, session resumption, and clients
+ * that do not use TLS.
+ */
 
 import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
@@ -22,10 +25,10 @@ const http = { ...httpApp('tells-of-tls'), slots: 1 }
 
 const noOpenssl = without('openssl')
 
-/** As many as the test has asked for. */
+/** One per requested certificate. */
 type Pairs = [Pair, Pair, ...Pair[]]
 
-/** A test of a server that has these certificates. */
+/** Runs a test against a server with these certificates. */
 function withTls(
   title: string,
   wanted: readonly Wanted[],
@@ -44,28 +47,30 @@ function withTls(
   withServerUnless(noOpenssl || skip, title, make, (t, served) => body(t, served, ...pairs))
 }
 
-/** The same with one certificate, and with two names, so that kids read first which one is asked for. */
+/**
+ * Runs a test with one certificate and again with two, in which case kids read the SNI name first.
+ */
 function withOneOrTwo(
   title: string,
   options: Parameters<typeof withTls>[2],
   body: Parameters<typeof withTls>[3],
 ): void {
   withTls(title, [{}], options, body)
-  withTls(`with two names, ${title}`, [{}, { names: ['b.test'], kind: 'rsa' }], options, body)
+  withTls(`${title} (with SNI)`, [{}, { names: ['b.test'], kind: 'rsa' }], options, body)
 }
 
-/** The server for a client with these options. That trusts any certificate unless `ca` is given. */
+/** The server's address with these TLS options. Any certificate is trusted unless `ca` is given. */
 function securely(served: Served, options: ConnectionOptions = {}): Place {
   const trust = { rejectUnauthorized: options.ca !== undefined, servername: 'localhost' }
   return { ...placeOf(served), secure: true, handshake: { ...trust, ...options } }
 }
 
-/** What the app says of the connection by which it was asked. */
+/** Returns the app's description of the connection. */
 function ask(served: Served, options?: ConnectionOptions): Promise<Record<string, unknown>> {
   return jsonOf(securely(served, options))
 }
 
-/** The body of an answer of HTTP/2. */
+/** Returns the body of an HTTP/2 response. */
 async function askByHttp2(served: Served, ca: string): Promise<string> {
   const session = connectHttp2(`https://localhost:${portOf(served)}`, { ca })
   try {
@@ -76,14 +81,14 @@ async function askByHttp2(served: Served, ca: string): Promise<string> {
   }
 }
 
-/** A client that has shaken hands. */
+/** Connects and completes the handshake. */
 async function shake(served: Served, options: ConnectionOptions = {}): Promise<TLSSocket> {
   const socket = connect({ port: portOf(served), rejectUnauthorized: false, ...options })
   await within(once(socket, 'secureConnect'), 'a handshake')
   return socket
 }
 
-/** The fingerprint of the certificate that a client sees. */
+/** The fingerprint of the certificate that a client gets. */
 async function certificateFor(served: Served, options: ConnectionOptions): Promise<string> {
   const socket = await shake(served, options)
   const { fingerprint256 } = socket.getPeerCertificate()
@@ -96,7 +101,7 @@ function fingerprint({ pem }: Pair): string {
 }
 
 withTls(
-  'an app of node:http2 speaks HTTP/2, and HTTP/1.1 with those who do not',
+  'TLS: a node:http2 app serves both HTTP/2 and HTTP/1.1',
   [{}],
   { ...http, handler: fixture('apps/speaks-http2.js') },
   async (t, served, { pem }) => {
@@ -109,7 +114,7 @@ withTls(
 )
 
 withTls(
-  'an app is reached by HTTPS, and sees what it would see behind a server of its own',
+  'TLS: an HTTP app sees the same socket properties as with its own HTTPS server',
   [{}],
   http,
   async (t, served, { pem }) => {
@@ -120,12 +125,12 @@ withTls(
     t.match(await ask(served, { maxVersion: 'TLSv1.2' }), { protocol: 'TLSv1.2' })
     t.equal(served.server.url, `https://127.0.0.1:${portOf(served)}`)
     const old = { maxVersion: 'TLSv1.1', minVersion: 'TLSv1', ciphers: 'ALL@SECLEVEL=0' } as const
-    await t.rejects(ask(served, old), 'not by an older version')
+    await t.rejects(ask(served, old), 'TLS 1.1 is rejected')
   },
 )
 
 withTls(
-  'a client gets the certificate for the name it asks for, and otherwise the first',
+  'TLS: a client gets the certificate for its SNI name, or else the first',
   [{ names: ['a.test'] }, { names: ['b.test', '*.c.test'] }],
   http,
   async (t, served, first, second) => {
@@ -134,11 +139,11 @@ withTls(
       const { certificate } = await ask(served, { servername })
       t.equal(certificate, fingerprint(pair), servername)
     }
-    t.equal((await ask(served, { servername: '' })).certificate, fingerprint(first), 'without one')
+    t.equal((await ask(served, { servername: '' })).certificate, fingerprint(first), 'without SNI')
   },
 )
 
-/** Clients that understand one kind of key only, in each version of TLS. */
+/** Signature algorithms that restrict a client to one key type, in any TLS version. */
 const understands = {
   ec: 'ecdsa_secp256r1_sha256',
   rsa: 'rsa_pss_rsae_sha256:rsa_pkcs1_sha256',
@@ -148,13 +153,13 @@ const [a, b] = [['a.test', 'www.a.test'], ['b.test']]
 const kinds = ['ec', 'rsa'] as const
 
 withTls(
-  'with two kinds of keys for each of two names, a client gets the right one of the four',
+  'TLS: with two key types for each of two names, a client gets the matching certificate',
   [
     { names: a, kind: 'ec' },
     { names: [...a].reverse(), kind: 'rsa' },
     { names: b, kind: 'rsa' },
     { names: b, kind: 'ec' },
-    // Nobody gets another one for the same.
+    // A duplicate of the same names and key type is never used.
     { names: b, kind: 'ec' },
   ],
   http,
@@ -174,7 +179,7 @@ withTls(
 
 for (const [first, second] of [kinds, [...kinds].reverse()] as const) {
   withTls(
-    `a client that understands all keys gets the one for its name: ${first}, then ${second}`,
+    `TLS: the SNI name decides for a client that supports all key types: ${first}, then ${second}`,
     [
       { names: a, kind: first },
       { names: b, kind: second },
@@ -192,7 +197,7 @@ for (const [first, second] of [kinds, [...kinds].reverse()] as const) {
 }
 
 withOneOrTwo(
-  'a handler of plain connections gets the decrypted one, and a client that ends its side still gets its answer',
+  'TLS: a socket handler gets decrypted data, and a half-closed client still gets its response',
   { ...handler('answers-at-the-end'), kids: 1 },
   async (t, served) => {
     const client = await shake(served)
@@ -203,7 +208,7 @@ withOneOrTwo(
 )
 
 withOneOrTwo(
-  'a client that does not end its side after its answer keeps no slot',
+  'TLS: a client that stays open after its response holds no slot',
   { ...handler('says-its-pid'), kids: 1, slots: 1 },
   async (t, served) => {
     const socket = connectPlain({ port: portOf(served), allowHalfOpen: true })
@@ -218,7 +223,7 @@ withOneOrTwo(
 )
 
 withTls(
-  'a client resumes its session at any kid, and after a reload',
+  'TLS: a session resumes at any kid, and after a reload',
   [{}],
   { ...http, kids: 2, pick: 'fair' },
   async (t, served) => {
@@ -239,7 +244,7 @@ withTls(
   },
 )
 
-/** Words of clients that speak no TLS, and what the log says of them at level debug. */
+/** Input that is not TLS, and the debug log line for each. */
 const others = {
   'GET / HTTP/1.1\r\nHost: a\r\n\r\n': /it sent plain HTTP$/,
   'SSH-2.0-OpenSSH_9.2p1\r\n': /wrong version number/i,
@@ -247,17 +252,21 @@ const others = {
 } as const
 
 withOneOrTwo(
-  'clients that speak no TLS, or say nothing, are told from others and harm nobody',
+  'TLS: non-TLS and silent clients are logged and affect no others',
   { ...http, handshakeTimeout: 2_000 },
   async (t, served) => {
     for (const [send, why] of Object.entries(others)) {
       const { text } = await served.ask({ send })
-      t.notMatch(text, /HTTP|pid/, 'it gets no answer of the app')
-      t.equal((await served.logged(why)).level, 20, 'at debug: any client can bring it about')
+      t.notMatch(text, /HTTP|pid/, 'the app does not respond')
+      t.equal(
+        (await served.logged(why)).level,
+        20,
+        'logged at debug level, because any client can cause it',
+      )
     }
     const silent = served.client()
     await within(silent.connected, 'a connection')
-    // A slow client has no slot, so the only one is free for others.
+    // A pending handshake holds no slot, so the only slot is free for others.
     t.match(await ask(served), { encrypted: true })
     t.equal((await silent.outcome).result, 'closed')
     await served.logged(/the handshake did not finish within handshakeTimeout$/)
@@ -274,7 +283,7 @@ withOneOrTwo(
 )
 
 withTls(
-  'a client that is ready to speak TLS and then says nothing is closed in time',
+  'TLS: firstByteTimeout closes a client that is silent after the handshake',
   [{}],
   { ...http, firstByteTimeout: 300 },
   async (_, served) => {
@@ -285,7 +294,7 @@ withTls(
 )
 
 withTls(
-  'behind a proxy that speaks the PROXY protocol, its header comes before TLS',
+  'TLS: the PROXY header is read before the handshake',
   [{}],
   { ...http, proxyProtocol: 'required' },
   async (t, served) => {
@@ -300,7 +309,7 @@ for (const [tlsClients, none, stranger] of [
   ['require', { isRefused: true }, { isRefused: true }],
 ] as const) {
   withTls(
-    `with tlsClients ${tlsClients}, who has a good certificate is told from who has another or none`,
+    `tlsClients ${tlsClients}: distinguishes valid, unknown and missing client certificates`,
     [{}],
     ({ cert }) => ({ ...http, tlsClients, tlsCa: cert }),
     async (t, served, by) => {
@@ -324,7 +333,7 @@ const lockedKey = generateKeyPairSync('ec', {
 }).privateKey
 
 withTls(
-  'a reload takes a renewed certificate, and refuses a bad one, whatever is bad about it',
+  'TLS: a reload picks up a renewed certificate, and rejects every kind of bad one',
   [{}, { names: ['other'] }],
   http,
   async (t, served, before, other) => {
@@ -349,7 +358,7 @@ withTls(
       t.equal((await ask(served)).certificate, old, 'the old certificate serves')
     }
     const renewed = makeCertificate(shortDirectory(t))
-    // Some editors put a byte order mark in front.
+    // Some editors add a byte order mark.
     writeFileSync(cert, `\ufeff${readFileSync(renewed.cert, 'utf8')}`)
     writeFileSync(key, `\ufeff${readFileSync(renewed.key, 'utf8')}`)
     await server.reload()
@@ -358,7 +367,7 @@ withTls(
 )
 
 withTls(
-  'a certificate that has expired is served, and the log warns of it; its key may be in its file',
+  'TLS: an expired certificate is served with a warning, and may share a file with its key',
   [{ hasExpired: true }],
   ({ cert, key }) => {
     appendFileSync(cert, readFileSync(key))
@@ -370,7 +379,7 @@ withTls(
 )
 
 withTls(
-  'kids of another user speak TLS with a key that only root may read, and have it nowhere but in their memory',
+  'TLS: kids of another user can use a root-only key, and have it only in memory',
   [{}],
   { ...http, user: 'nobody' },
   async (t, served, { key }) => {

@@ -1,16 +1,18 @@
-/** What many tests of whole servers need: options, a look at the scoreboard, and clients that hold slots. */
+/**
+ * Common helpers for tests of whole servers: options, status checks, and clients that hold slots.
+ */
 
 import { test } from 'tap'
 import type { Client } from '../clients/tcp.js'
 import { fixture, type Served, withServer } from '../harness/served.js'
 
-/** The options of a server with one kid for an app under test/fixtures/apps. */
+/** Options for a one-kid server with an app from test/fixtures/apps. */
 export function httpApp(name: string) {
   const file = name.includes('.') ? name : `${name}.js`
   return { handler: fixture(`apps/${file}`), protocol: 'http', kids: 1 } as const
 }
 
-/** As `withServer`, unless there is a reason to skip the test. */
+/** Like `withServer`, but skips the test if there is a reason. */
 export function withServerUnless(
   skip: string | false,
   ...args: Parameters<typeof withServer>
@@ -19,12 +21,12 @@ export function withServerUnless(
   else void test(args[0], { skip }, () => {})
 }
 
-/** Whether no kid has anything to do. */
+/** Whether all kids are idle and hold no connection. */
 export function isIdle({ server }: Served): boolean {
   return server.status().kids.every(({ state, held }) => state === 'idle' && held === 0)
 }
 
-/** So many clients at once, each answered and held. */
+/** Opens `count` clients that have had a response and still hold their slots. */
 export async function holding(served: Served, count: number): Promise<Client[]> {
   const clients = Array.from({ length: count }, () => served.client())
   await Promise.all(clients.map(({ answered }) => answered))

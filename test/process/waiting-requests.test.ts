@@ -1,4 +1,7 @@
-/** Requests that wait in their kid for its slot: nobody waits behind a busy kid for long while another is idle. */
+/**
+ * Requests that wait for a slot in their kid: no client keeps waiting behind a busy kid while
+ * another is idle.
+ */
 
 import type { Test } from 'tap'
 import { type Answer, ask, Connection } from '../clients/http.js'
@@ -12,7 +15,7 @@ const app = {
   mayLog: [/^overload /],
 } as const
 
-/** A test with two kept connections of the same kid, which have asked for something. */
+/** Runs a test with two keep-alive connections to the same kid. */
 function withTwo(
   title: string,
   options: ServerOptions,
@@ -40,17 +43,20 @@ function withTwo(
   })
 }
 
-/** The lines `serves PATH` of the log, by kid. */
+/** The kids that logged `serves PATH`. */
 function serves({ log }: Served, path: string): number[] {
   return log.filter(({ msg }) => msg === `serves ${path}`).map(({ kid }) => kid as number)
 }
 
-/** What a kid answers, and what it says of the connection: `close` or `keep-alive`. */
+/** The expected response from a kid, with its `Connection` header. */
 function answer(path: string, kid: number, connection: string | RegExp = /./) {
   return { text: `${path} by kid ${kid}.`, headers: { connection }, failed: undefined }
 }
 
-/** Asks for something long, and on the other connection while that is served. Gives both answers. */
+/**
+ * Sends a long request, and a second one on the other connection while it runs. Returns both
+ * responses.
+ */
 async function oneBehind(
   served: Served,
   first: Connection,
@@ -65,11 +71,12 @@ async function oneBehind(
 
 for (const how of ['slow', 'block']) {
   withTwo(
-    `a request that waits behind one that ${how === 'slow' ? 'takes long' : 'blocks, as others before it,'} is the last of its connection while another kid is idle`,
+    `keep-alive: a request that waited behind a ${how === 'slow' ? 'slow' : 'blocking'} one closes its connection if another kid is idle`,
     { kids: 2 },
     async (t, served, { first, second, kid }) => {
-      // A kid that blocks hears nothing. It asks whether others have room after a request has waited: the next is told. On a
-      // slow machine, a request may also come too late to wait.
+      // A blocked kid reads no commands. It learns that others have room only after one request has
+      // waited, so it is the next that closes. On a slow machine, a request may also arrive too
+      // late to wait.
       for (let turn = 1; turn <= 20 && second.isKept; turn++) {
         const [long, waits] = [`/${how}/400/${turn}`, `/waits/${turn}`]
         t.match(await oneBehind(served, first, second, long, waits), [
@@ -77,9 +84,9 @@ for (const how of ['slow', 'block']) {
           answer(waits, kid),
         ])
       }
-      if (!t.notOk(second.isKept, 'it is told to come again')) return
+      if (!t.notOk(second.isKept, 'the response has Connection: close')) return
       await within(second.closed, 'its connection to end')
-      // Whoever comes again while that kid is busy gets the other.
+      // A client that reconnects while that kid is busy reaches the other one.
       await served.until(() => isIdle(served), 'both to be idle')
       const long = first.ask(`/${how}/2000`)
       await served.logged(new RegExp(`^serves /${how}/2000$`))
@@ -91,12 +98,12 @@ for (const how of ['slow', 'block']) {
 }
 
 withTwo(
-  'a client near by whose requests often wait for a moment is sent to another kid',
+  'keep-alive: a local client whose requests often wait briefly is moved to another kid',
   { kids: 2 },
   async (t, served, { first, second, kid }) => {
     let answers: Answer[] = []
     const isOver = () => answers.some(({ headers }) => headers.connection === 'close')
-    // In its first 5 s a kid ends none.
+    // A kid closes none in its first 5 s.
     for (let turn = 1; turn <= 300 && !isOver(); turn++) {
       const [long, waits] = [`/block/40/${turn}`, `/waits/${turn}`]
       answers = await oneBehind(served, first, second, long, waits)
@@ -107,11 +114,14 @@ withTwo(
 )
 
 withTwo(
-  'where no other kid is idle, a request that has waited keeps its connection',
+  'keep-alive: a request that waited keeps its connection if no other kid is idle',
   { kids: 1 },
   async (t, served, { first, second }) => {
     const both = oneBehind(served, first, second, '/slow/300', '/waits')
-    await served.until(() => served.server.status().kids[0]?.waiting === 1, 'it to wait')
+    await served.until(
+      () => served.server.status().kids[0]?.waiting === 1,
+      'the second request to wait',
+    )
     t.strictSame(serves(served, '/waits'), [], 'the app has no more requests than there are slots')
     t.match(await both, [answer('/slow/300', 1, 'keep-alive'), answer('/waits', 1, 'keep-alive')])
     await served.counts(t, { accepted: 2, done: 0 })
@@ -119,7 +129,7 @@ withTwo(
 )
 
 withTwo(
-  'after shedAfter a request that waits in its kid is answered with 503, and the app does not see it',
+  'shedAfter: a request that waits in its kid gets a 503, and never reaches the app',
   { kids: 1, shedAfter: 300 },
   async (t, served, { first, second }) => {
     const [long, shed] = await oneBehind(served, first, second, '/slow/1000', '/waits')

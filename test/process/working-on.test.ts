@@ -1,4 +1,7 @@
-/** An HTTP app that still works when its client has gone keeps the slot until it is done. One that has stopped does not. */
+/**
+ * An HTTP app that keeps working after its client disconnects holds the slot until it is done. One
+ * that has stopped does not.
+ */
 
 import { connect, constants } from 'node:http2'
 import { text } from 'node:stream/consumers'
@@ -13,11 +16,11 @@ const app = { ...httpApp('works-on'), mayLog: [/^overload /] }
 
 const { NGHTTP2_CANCEL: cancelled } = constants
 
-/** Longer than an app may take to stop, much shorter than one may work on, in milliseconds. */
+/** Longer than an app's grace period for stopping, and much shorter than its limit for working. */
 const soon = 5_000
 
 withServer(
-  'with one slot, no request begins beside one whose client has gone',
+  'abandoned request: with one slot, no other request starts while the app is still working',
   app,
   async (t, served) => {
     for (const way of [
@@ -36,7 +39,7 @@ withServer(
 )
 
 withServer(
-  'an app that stops without ending its response gives the slot back soon',
+  'abandoned request: the slot is freed soon if the app stops without ending its response',
   app,
   async (t, served) => {
     for (const way of [
@@ -55,7 +58,7 @@ withServer(
 )
 
 withServer(
-  'HTTP/2: the same is true of a stream that its client resets, and of a connection that ends',
+  'abandoned request, HTTP/2: a reset stream or closed connection keeps its slot only while the app works',
   { ...app, handler: fixture('apps/works-on-http2.js') },
   async (t, served) => {
     const other = connect(served.server.url)
@@ -69,7 +72,7 @@ withServer(
         else session.destroy()
         const begun = fairNow()
         t.equal(await ask(), 'beside 0', `${way}, ${goes}`)
-        if (way === 'events') t.ok(fairNow() - begun < soon, 'it has stopped')
+        if (way === 'events') t.ok(fairNow() - begun < soon, 'the slot was freed soon')
         session.destroy()
       }
     }
@@ -79,13 +82,13 @@ withServer(
 
 for (const slots of [1, 2]) {
   withServer(
-    `with ${slots === 1 ? 'one slot' : 'two slots'}, nobody is killed for a client that went before connectionTimeout`,
+    `abandoned request: with ${slots === 1 ? 'one slot' : 'two slots'}, connectionTimeout frees the slot without killing the kid`,
     { ...app, slots, connectionTimeout: 1_000 },
     async (t, served) => {
       const clients = Array.from({ length: slots }, () => served.client({ send: get('/never') }))
       await served.logged(/^begins \/never$/, slots)
       for (const { socket } of clients) socket.resetAndDestroy()
-      t.equal(await bodyOf(served), `beside ${slots}`, 'it has had its time')
+      t.equal(await bodyOf(served), `beside ${slots}`, 'the abandoned requests have timed out')
       await served.until(() => served.counters.held === 0)
       await served.counts(t, { done: slots + 1, cut: 0, lost: 0, kills: {} })
     },
