@@ -1,4 +1,4 @@
-/** A server whose files are removed or replaced while it runs, as deploys do: it has what it needs. */
+/** Tests that a server keeps working when a deploy removes or replaces preforkd's own files. */
 
 import { copyFileSync, linkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { get } from 'node:http'
@@ -11,7 +11,7 @@ import { Run } from '../harness/run.js'
 import { Deploy, Signalled, version } from '../process/deploy.js'
 import { commandOf, install, noHistory, release, releases, today } from './releases.js'
 
-/** Kills each kid, and waits until others have taken their places. */
+/** Kills every kid, and waits until all are replaced. */
 async function killKids(server: Signalled): Promise<void> {
   const { kids } = server
   for (const kid of kids) server.signal('SIGKILL', kid)
@@ -33,7 +33,7 @@ function page(socketPath: string, path: string): Promise<string> {
   })
 }
 
-test('a server whose release and Node.js are removed serves on, and can be steered', async (t) => {
+test('removed installation: the server keeps serving and answers ctl, even without its Node.js binary', async (t) => {
   const deploy = new Deploy(t)
   install(today, deploy.path('release'))
   const node = deploy.path('node')
@@ -63,12 +63,12 @@ test('a server whose release and Node.js are removed serves on, and can be steer
   rmSync(deploy.handler)
   server.signal('SIGHUP')
   t.match(await server.said(/^reload failed: /), `handler ${deploy.handler} does not exist`)
-  t.match(await server.ask(), /^two /, 'its kids serve on')
+  t.match(await server.ask(), /^two /, 'the old kids keep serving')
   await server.end(t)
 })
 
 for (const commit of releases) {
-  test(`${commit} and this release may be installed over each other while one runs`, {
+  test(`replaced installation: ${commit} and this release can overwrite each other while one is running`, {
     skip: noHistory,
   }, async (t) => {
     const old = release(commit)
@@ -92,7 +92,7 @@ for (const commit of releases) {
   })
 }
 
-test('a server of release 0.1.0 whose files were removed serves on, whoever looks for it', {
+test('removed installation: a 0.1.0 server keeps serving when ctl, list or another server probes it', {
   skip: noHistory,
 }, async (t) => {
   const old = release('ed51a5a')
@@ -130,7 +130,7 @@ test('a server of release 0.1.0 whose files were removed serves on, whoever look
   }
 })
 
-test('a kid whose files were removed is not taken for such a server', async (t) => {
+test("removed installation: a kid's socket is not mistaken for such a server's control socket", async (t) => {
   const deploy = new Deploy(t)
   const folder = deploy.path('release')
   install(today, folder)
@@ -139,7 +139,7 @@ test('a kid whose files were removed is not taken for such a server', async (t) 
   const server = new Run(t, [...args, '--kids', '1'], { program: commandOf(folder) })
   await server.ready()
   rmSync(folder, { recursive: true })
-  // Now nobody can tell that its socket is another one than the control socket.
+  // Now the kid's socket can no longer be distinguished from the control socket by its path.
   renameSync(dirname(served), `${dirname(served)}.moved`)
   const asks = new Run(t, ['ctl', 'status', '--control', control])
   t.equal(await asks.end(t), 0, asks.stderr)
@@ -147,7 +147,7 @@ test('a kid whose files were removed is not taken for such a server', async (t) 
   await server.stop(t)
 })
 
-test('a server that was started in a linked directory follows the link', async (t) => {
+test('symlinked directory: a reload and an upgrade follow the symlink', async (t) => {
   const deploy = new Deploy(t)
   const current = deploy.path('current')
   const use = (name: string) => {

@@ -1,11 +1,14 @@
-/** What was made for an earlier release works: programs that embed it, scripts, monitors, and kids in every language. */
+/**
+ * Tests that everything built for an earlier release still works: embedding programs, scripts,
+ * monitors, and kids in any language.
+ */
 
 import { test } from 'tap'
 import { offersOf } from './offer/all.js'
 import { logLinesOf, textsOf } from './offer/log-lines.js'
 import { noHistory, release, releases, today } from './releases.js'
 
-/** What is gone on purpose, by the reason. CHANGELOG.md tells users of each change that they notice. */
+/** The intentional removals, by reason. CHANGELOG.md lists each change that users notice. */
 const reasons: Readonly<Record<string, readonly string[]>> = {
   'with the option preload, kids are not copies of one process any more': [
     'log line: copies of the process that has loaded the handler crash:',
@@ -36,18 +39,18 @@ const reasons: Readonly<Record<string, readonly string[]>> = {
 }
 const gone = new Set(Object.values(reasons).flat())
 
-test('whatever a release has offered is offered still, but for what is gone on purpose', {
+test('compatibility: the public surface of every release still exists, except for intentional removals', {
   skip: noHistory,
 }, async (t) => {
-  // A line may be written in one place and logged in another.
+  // Compare with all strings, because a message may be built in one place and logged in another.
   const now = new Set([...(await offersOf(t, today)), ...textsOf(today)])
   for (const commit of releases) {
     const folder = release(commit)
     const offers = [...(await offersOf(t, folder)), ...logLinesOf(folder)]
     t.ok(offers.length > 2_000, `${commit} offers ${offers.length} things`)
     const missing = offers.filter((line) => !now.has(line) && !gone.has(line))
-    t.same(missing, [], `all that ${commit} offered is there`)
+    t.same(missing, [], `nothing from the surface of ${commit} is missing`)
   }
   const back = [...gone].filter((line) => now.has(line))
-  t.same(back, [], 'what is gone on purpose is gone')
+  t.same(back, [], 'every intentional removal is still removed')
 })

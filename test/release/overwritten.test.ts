@@ -1,11 +1,14 @@
-/** Some tools write a new release into the files of the old one. To hold these open is not enough then. */
+/**
+ * Some tools write a new release into the files of the old one, so keeping those files open is not
+ * enough.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { Deploy, Signalled, version } from '../process/deploy.js'
 import { commandOf, install, today } from './releases.js'
 
-test('kids start although their program was overwritten on disk', async (t) => {
+test('overwritten installation: kids still start after their bundle was overwritten in place', async (t) => {
   const deploy = new Deploy(t)
   install(today, deploy.path('release'))
   const args = ['--handler', deploy.handler, '--kids', '1']

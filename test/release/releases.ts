@@ -1,4 +1,4 @@
-/** Older releases of preforkd, built from the history of this repository, for tests in which two releases meet. */
+/** Builds older releases of preforkd from the git history, for tests that mix two releases. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import {
@@ -13,35 +13,39 @@ import {
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** The checkout that is tested. */
+/** The checkout under test. */
 export const today = fileURLToPath(new URL('../..', import.meta.url))
 
-/** The commits that users may have, the oldest first. */
+/** The released commits, oldest first. */
 export const releases = ['ed51a5a', '7660b66', '22686495'] as const
 
-/** What a package consists of that someone has installed, and built there. The page has moved. */
+/** The paths that make up an installed and built package. page.html has moved between releases. */
 const parts = [
   ...['dist', 'package.json', 'prebuilds', 'src/native'],
   ...['admin', 'parent/admin', 'features/admin'].map((home) => `src/${home}/page.html`),
 ]
 
-/** For `skip`. */
+/** The `skip` reason in a shallow clone; otherwise false. */
 export const noHistory =
   spawnSync('git', ['cat-file', '-e', releases[0]], { cwd: today }).status !== 0 &&
   'needs a clone with the whole history'
 
-/** Returns the folder of a release, built by its own command. The first time that takes half a minute. */
+/**
+ * Returns the directory of a release, built by its own build script. The first call takes half a
+ * minute.
+ */
 export function release(commit: (typeof releases)[number]): string {
   const folder = join(today, '.tap/released', commit)
   if (existsSync(folder)) return folder
-  // Another run may do this at the same time. Each has a folder of its own until the release is complete.
+  // Build in a temporary directory, because another run may be doing the same.
   mkdirSync(dirname(folder), { recursive: true })
   const beside = mkdtempSync(`${folder}.`)
   try {
     const input = execFileSync('git', ['archive', commit], { cwd: today, maxBuffer: 2 ** 28 })
     execFileSync('tar', ['-x', '-C', beside], { input })
     symlinkSync(join(today, 'node_modules'), join(beside, 'node_modules'))
-    // The build of ed51a5a ends with tsc, which would miss the types of a package that we no longer have.
+    // The build of ed51a5a ends with tsc, which would fail on the types of a package that we no
+    // longer have.
     const unchecked = commit === 'ed51a5a' ? ['--', '--noCheck'] : []
     execFileSync('npm', ['run', 'build', ...unchecked], {
       cwd: beside,
@@ -55,7 +59,9 @@ export function release(commit: (typeof releases)[number]): string {
   }
 }
 
-/** Lays a release, or the checkout that is tested, into a new folder, as if it were installed there. */
+/**
+ * Copies a release, or the checkout under test, into a new directory as if it were installed there.
+ */
 export function install(from: string, folder: string): void {
   for (const part of parts) {
     if (existsSync(join(from, part))) {
@@ -65,7 +71,7 @@ export function install(from: string, folder: string): void {
   symlinkSync(join(today, 'node_modules'), join(folder, 'node_modules'))
 }
 
-/** The command of a release, or of an installation. */
+/** The CLI path of a release or an installation. */
 export function commandOf(folder: string): string {
   return join(folder, 'dist/cli/main.js')
 }

@@ -1,4 +1,4 @@
-/** The old parent of an upgrade may have a deadline that kids which start one after another miss. */
+/** In an upgrade, kids that start one after another may miss the old parent's deadline. */
 
 import { test } from 'tap'
 import { isAlive, until } from '../harness/processes.js'
@@ -8,7 +8,7 @@ import { Deploy } from '../process/deploy.js'
 const listens = `import { createServer } from 'node:http'
 const listen = () => createServer((request, response) => response.end('ok')).listen(8000)\n`
 
-test('a new parent takes over with its first kid if the others are slow', async (t) => {
+test('upgrade: the new parent takes over with its first kid if the others start slowly', async (t) => {
   const deploy = new Deploy(t, `${listens}listen()`)
   const flags = ['--kids', '2', '--listen', '127.0.0.1:0', '--upgrade', 'on']
   const run = new Run(t, [...flags, deploy.handler], { cwd: deploy.directory })

@@ -1,4 +1,7 @@
-/** What a new parent makes of what parents of other releases leave to it. This process plays the old parent. */
+/**
+ * Tests how a new parent reads the handover from parents of other releases. This process acts as
+ * the old parent.
+ */
 
 import { fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
@@ -17,15 +20,15 @@ const saysListener = `export default (socket, kid) => {
   socket.end(kid.listener.name)
 }\n`
 
-/** What the old parent leaves: how it is read, and what comes of it. `at` is the address of its listener, `port` the port. */
+/** A handover, and the expected result. `at` is the address of the old parent's listener. */
 interface Case {
-  /** What the new parent is told to listen at, of which `PORT` is the port. */
+  /** The new parent's `--listen` value, in which `PORT` stands for the listener's port. */
   readonly listen?: string
   readonly name?: string
   readonly env?: Readonly<Record<string, string>>
   readonly testament: (listener: Listener, at: string, inodes: readonly string[]) => unknown
   readonly answer?: string
-  /** The listener, as its handler sees it. */
+  /** The listener's name, as the handler sees it. */
   readonly serves?: string
   readonly says?: string
   readonly code?: number
@@ -35,19 +38,19 @@ const later =
   'the running server is a later release, and this one cannot take over its listeners (handover version 2, not 1): stop it, then start this release'
 
 const cases: Readonly<Record<string, Case>> = {
-  'what a later release leaves is refused, and the old parent hears why': {
+  'handover: one from a later release is rejected, and the old parent gets the reason': {
     testament: (_listener, _at, inodes) => ({ version: 2, inodes, estate: {} }),
     ...{ listen: '127.0.0.1:1', answer: later, says: `preforkd: ${later}\n`, code: 2 },
   },
-  'a list from before the first release is read; a port alone then had one listener': {
+  'handover: the pre-release list format is accepted, where a bare port had one listener': {
     testament: (listener, at) => [{ key: at, ...listener }],
     ...{ listen: 'PORT', serves: '127.0.0.1:PORT', says: 'on 127.0.0.1:PORT, [::1]:PORT, pid' },
   },
-  'the text of an option may change while its address stays': {
+  'handover: the spelling of a listen address may change if the address stays the same': {
     testament: (listener, at, inodes) => ({ inodes, left: [{ key: at.slice(10), ...listener }] }),
     ...{ listen: 'web=127.0.0.1:PORT', serves: 'web' },
   },
-  'PORT moves no server that is upgraded: the release before may not have heeded it': {
+  'handover: PORT does not move an upgraded server, because the old release may have ignored it': {
     testament: (listener, at, inodes) => ({ inodes, left: [{ key: at, ...listener }] }),
     ...{
       name: 'web',
@@ -56,12 +59,12 @@ const cases: Readonly<Record<string, Case>> = {
       says: 'ready: 1 kid on 127.0.0.1:PORT, pid',
     },
   },
-  'a list that names another socket is none of ours': {
+  'handover: a list that names a different socket is rejected': {
     testament: () => [{ key: '127.0.0.1:1', address: { kind: 'tcp', host: '127.0.0.1', port: 1 } }],
     ...{ listen: '127.0.0.1:0', answer: '', code: 2 },
     says: 'PREFORKD_BEQUEST is set, but not by preforkd: unset it',
   },
-  'kids are numbered after those of the parent before, which may still live': {
+  'handover: kid numbers continue after those of the old parent, whose kids may still run': {
     testament: (listener, at, inodes) => ({
       inodes,
       left: [{ key: at, ...listener }],

@@ -1,4 +1,7 @@
-/** An upgrade from each release to this checkout and back, under load; and what a release says of one it cannot read. */
+/**
+ * Tests upgrades under load from each release to this checkout and back, and apps that use another
+ * release's modules.
+ */
 
 import { renameSync, symlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
@@ -10,17 +13,17 @@ import { printed, type Run, serve } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 import { commandOf, install, noHistory, release, releases, today } from './releases.js'
 
-/** How often a server goes there and back: `ROUNDS=5` for figures. */
+/** How many times a server is upgraded and downgraded. Use `ROUNDS=5` for measurements. */
 const rounds = Number(process.env.ROUNDS ?? 1)
 
-/** A folder whose link `current` leads to one of several releases. */
+/** A directory whose `current` symlink points to one of several releases. */
 class Releases extends Deploy {
   constructor(t: Test, releases: Readonly<Record<string, string>>, text?: string) {
     super(t, text)
     for (const [name, from] of Object.entries(releases)) install(from, this.path(name))
   }
 
-  /** From now on, the command is that of this release. */
+  /** Points `current` to this release. */
   use(name: string): void {
     symlinkSync(name, this.path('next'))
     renameSync(this.path('next'), this.path('current'))
@@ -31,7 +34,7 @@ class Releases extends Deploy {
   }
 }
 
-/** What the kids share outlives an upgrade: the pid of the first parent. */
+/** A handler that stores the first parent's pid, to show that `kid.store` survives an upgrade. */
 const remembers = `export default async (socket, { store }) => {
   socket.on('error', () => {})
   await store.compareAndSet('first', undefined, process.ppid)
@@ -39,7 +42,7 @@ const remembers = `export default async (socket, { store }) => {
 }\n`
 
 for (const commit of releases) {
-  test(`a server of ${commit} is upgraded to this release and back, and no client fails`, {
+  test(`upgrade: from ${commit} to this release and back, without a failed client`, {
     skip: noHistory,
   }, async (t) => {
     const old = release(commit)
@@ -61,7 +64,7 @@ for (const commit of releases) {
       await server.said(/^(ready: |upgrade failed)/, round + 2)
       t.same(server.lines(/^upgrade failed/), [])
       await until(() => !isAlive(before), 'the old parent to end')
-      t.equal(await server.ask(), first, 'what kids share is still there')
+      t.equal(await server.ask(), first, 'the shared store has survived')
       await server.clients.more(50)
     }
     t.comment(`${server.clients.ledger.sent} clients`)
@@ -71,7 +74,10 @@ for (const commit of releases) {
 
 const ofScgi = (run: Run) => run.ask({ send: String(request()) })
 
-/** For each entry point of the package: an app that leaves all to its own copy, its flags, and a client that gets a hello. */
+/**
+ * For each entry point of the package: an app that imports it from its own copy, its flags, and a
+ * client that expects "hello".
+ */
 const apps: Record<string, [text: string, flags: string[], ask: (run: Run) => Promise<string>]> = {
   'http and metrics': [
     `import { createServer } from 'node:http'
@@ -109,7 +115,7 @@ const apps: Record<string, [text: string, flags: string[], ask: (run: Run) => Pr
 
 for (const commit of releases) {
   for (const [name, [text, flags, ask]] of Object.entries(apps)) {
-    const title = `${name}: an app, its server and the command may be of ${commit} or of this release`
+    const title = `mixed releases (${name}): the app, the server and ctl may each be ${commit} or this release`
     test(title, { skip: noHistory }, async (t) => {
       for (const [server, app] of [
         [today, release(commit)],

@@ -1,4 +1,4 @@
-/** All that a built checkout offers to its users, a line for each thing. */
+/** Lists the public surface of a built checkout, one line per item. */
 
 import type { Test } from 'tap'
 import { exitCodesOf, helpOf, optionsAmong, valuesOfCommand } from './command.js'
@@ -7,8 +7,8 @@ import { optionsOf, serversWithAll } from './options.js'
 import { runningOf } from './running.js'
 
 /**
- * What programs use: exports, types and options. What people and other programs use: the command, the status of a server, and
- * the protocol of kids.
+ * Lists what programs use (exports, types and options), and what people and tools use (the CLI, the
+ * server's status, and the kid protocol).
  */
 export async function offersOf(t: Test, folder: string): Promise<string[]> {
   const help = await helpOf(folder)
@@ -16,7 +16,7 @@ export async function offersOf(t: Test, folder: string): Promise<string[]> {
   return [
     ...(await exportsOf(folder)),
     ...(await optionsOf(folder, flags)),
-    // What a flag takes may grow.
+    // Ignore a flag's values here, because new ones may be added.
     ...help.map((line) => line.replace(/ [<[].*/, ' VALUE')),
     ...(await valuesOfCommand(folder, await serversWithAll(folder, flags))),
     ...(await exitCodesOf(folder)),

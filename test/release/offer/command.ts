@@ -1,4 +1,4 @@
-/** The flags, variables, subcommands and exit codes of the command of a built checkout. */
+/** Lists the flags, environment variables, subcommands and exit codes of a built checkout's CLI. */
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -7,15 +7,15 @@ import type { Flag, Given } from './options.js'
 
 const run = promisify(execFile)
 
-/** Lists what `--help` shows, also for each subcommand. */
+/** Lists what `--help` shows, recursively for each subcommand. */
 export async function helpOf(folder: string, words: readonly string[] = []): Promise<string[]> {
-  // Without a command, `--help` alone shows what fits a screen.
+  // At the top level, a plain `--help` shows only a summary.
   const help = words.length === 0 ? ['--help', 'all'] : [...words, '--help']
   const { stdout } = await run(process.execPath, [commandOf(folder), ...help])
   const name = ['preforkd', ...words].join(' ')
   const flags = stdout.matchAll(/^ {2}(?:-\w, )?(--[\w-]+(?: [<[]\S+?[\]>])?)(?= |$)/gm)
   const [, list = ''] = /^Commands:\n((?: .*\n)+)/m.exec(stdout) ?? []
-  // Those of `ctl` have no help of their own.
+  // The subcommands of `ctl` have no help of their own.
   const commands = [...list.matchAll(/^ {2}([\w-]+)( \[options\])?/gm)]
   const within = commands.map(async ([, command = '', hasHelp]) => [
     `command ${name} ${command}`,
@@ -27,7 +27,7 @@ export async function helpOf(folder: string, words: readonly string[] = []): Pro
   ]
 }
 
-/** The flags among them that are options of a server, by the names that the options have in code. */
+/** The flags that are server options, under their names in code. */
 export function optionsAmong(help: readonly string[]): Flag[] {
   return help.flatMap((line) => {
     const [, flag = '', takes = ''] = /^flag preforkd --(\S+) (\S+)$/.exec(line) ?? []
@@ -37,7 +37,10 @@ export function optionsAmong(help: readonly string[]): Flag[] {
   })
 }
 
-/** Lists the values that the command has for options of servers: given as flags, and as variables of the environment. */
+/**
+ * Lists the values that the CLI resolves for server options, passed as flags and as environment
+ * variables.
+ */
 export async function valuesOfCommand(
   folder: string,
   servers: readonly Given[],
@@ -48,7 +51,7 @@ export async function valuesOfCommand(
     for (const [option, value] of Object.entries(given)) {
       const name = option.replace(/[A-Z]/g, '-$&').toLowerCase()
       const values = [value].flat()
-      // Variables of these two names are for kids, and have another meaning.
+      // PREFORKD_KID and PREFORKD_PROTOCOL are set for kids, and mean something else.
       if (byVariables && !['kid', 'protocol'].includes(name)) {
         env[`PREFORKD_${name.toUpperCase().replaceAll('-', '_')}`] = values.join(',')
       } else args.push(...values.map((one) => `--${name}=${one}`))
@@ -57,19 +60,22 @@ export async function valuesOfCommand(
     const lines = stdout.matchAll(/^(\w+) +(.*?) +(flag|environment)$/gm)
     return [...lines].map(([, name, value, from]) => `${from}: ${name} ${value}`)
   }
-  // An app would be run to see whether it listens.
+  // Skip apps, which would be run to find out whether they listen.
   const others = servers.filter((given) => !('app' in given))
   const printed = others.flatMap((given) => [print(given, false), print(given, true)])
   return (await Promise.all(printed)).flat()
 }
 
 const served = ['--no-config', '--listen', '127.0.0.1:0']
-/** What ends the command, by the name of the reason. The code of a server that was stopped is seen elsewhere. */
+/**
+ * Arguments that make the CLI exit, by cause. The exit code of a normal stop is covered in
+ * running.ts.
+ */
 const endings: Readonly<Record<string, readonly string[]>> = {
   'a wrong option': [...served, '--kid', 'cat', '--kids', 'none'],
   'no kid can start': [...served, '--kid', 'false'],
   'a kid stops the server': [...served, '--kid', "sh -c 'exit 125'"],
-  // An address for documentation, which no machine has.
+  // A documentation address (TEST-NET-1), which no machine has.
   'it cannot listen': ['--no-config', '--kid', 'cat', '--listen', '192.0.2.1:8000'],
   'ctl is used wrongly': ['ctl', 'unknown'],
   'ctl finds no server': ['ctl', 'status', '--control', '/none'],

@@ -1,4 +1,7 @@
-/** What programs can import from a built checkout: values by their kind, types with their members. */
+/**
+ * Lists what programs can import from a built checkout: values with their kind, and types with
+ * their members.
+ */
 
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -35,11 +38,12 @@ function kindOf(value: unknown): string {
   return /^class\b/.test(Function.prototype.toString.call(value)) ? 'class' : 'function'
 }
 
-/** Lists the types that files of declarations export. */
+/** Lists the types that declaration files export. */
 function typesOf(files: ReadonlyMap<string, string>): string[] {
   const options = { strict: true, lib: ['lib.es2022.d.ts'], types: [] }
   const host = ts.createCompilerHost(options)
-  // The types of Node.js and of other packages would take most of the time. So unions with them show no members.
+  // Skip the types of Node.js and other packages, which would take most of the time. Unions with
+  // them therefore show no members.
   host.resolveModuleNameLiterals = (names, from) =>
     names.map(({ text }) => {
       const resolvedFileName = join(dirname(from), text.replace(/\.js$/, '.d.ts'))
@@ -64,8 +68,9 @@ function typesOf(files: ReadonlyMap<string, string>): string[] {
 }
 
 /**
- * The properties of a type of ours, and the words that it may be. A question mark says that a property may be missing. An
- * event is a property with a tuple of what it carries; so it has the properties of that too.
+ * The properties of one of our types, and its string literal values. A question mark marks an
+ * optional property. An event is a property with a tuple of arguments, so the properties of its
+ * payload are listed too.
  */
 function membersOf(checker: ts.TypeChecker, type: ts.Type): string[] {
   if (type.isUnion()) return type.types.flatMap((each) => membersOf(checker, each))
@@ -84,7 +89,7 @@ function membersOf(checker: ts.TypeChecker, type: ts.Type): string[] {
     })
 }
 
-/** Whether a property comes from preforkd, and not from Node.js or the language. */
+/** Whether a property is declared by preforkd, and not by Node.js or the language. */
 function isOurs({ name, declarations = [] }: ts.Symbol): boolean {
   if (name.startsWith('__') || name === '#private') return false
   return declarations.every((each) => !each.getSourceFile().fileName.includes('/node_modules/'))

@@ -1,6 +1,7 @@
 /**
- * A kid that says every line of the protocol. It accepts nothing: so the only client waits until the end, and the parent gives
- * one order after another. Standard output, which becomes part of the log, has each line that was said or heard.
+ * A kid that sends every line of the protocol. It never really accepts, so the only client waits
+ * until the end, and the parent keeps giving orders. It prints each line sent or received to
+ * stdout, which becomes part of the log.
  */
 
 import { writeSync } from 'node:fs'
@@ -11,10 +12,14 @@ const { PREFORKD_COMMAND_FD, PREFORKD_STATUS_FD, PREFORKD_FEATURES, PREFORKD_KID
 
 const parks = (seq) => [`park ${seq} 1`]
 const stays = () => []
-/** What each kid says of its connections, by its number. Then it fails to accept. A kid has one slot. */
+/**
+ * The statuses that each kid sends for its connections, by kid number. After those, its accepts
+ * fail. Each kid has one slot.
+ */
 const connections =
   {
-    // Reloads replace these two. They keep a connection, until the parent finds that there are too many such kids.
+    // Reloads replace these two. Each keeps a parked connection until the parent finds too many
+    // such kids.
     1: [parks],
     2: [parks],
     3: [
@@ -26,13 +31,13 @@ const connections =
       (seq) => [`park ${seq} 1`, 'cut 0 1'],
       (seq) => [`detach ${seq} 1`, 'ended 1'],
       (seq) => [`detach ${seq} 1`],
-      // Until there is an order for the next connection.
+      // Holds the slot until there is an order for the next connection.
       stays,
       (seq) => [`park ${seq} 1`, 'waiting 1'],
       (seq) => [`label ${seq} last`],
     ],
   }[PREFORKD_KID] ?? []
-/** The order whose connection has the slot. */
+/** The order whose connection occupies the slot. */
 let held
 
 function say(...lines) {
@@ -71,6 +76,6 @@ for (const word of PREFORKD_FEATURES.split(' ')) console.log(`feature of the pro
 process.on('SIGTERM', () => say('leaving text', 'shutdown graceful', 'shutdown now'))
 process.on('SIGQUIT', () => process.exit())
 say('idle 1 next clients')
-// A file stream would block the end of this process.
+// Use a Socket, because a file stream would keep this process from exiting.
 const commands = new Socket({ fd: Number(PREFORKD_COMMAND_FD), writable: false })
 createInterface({ input: commands }).on('line', hear)

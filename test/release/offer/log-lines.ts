@@ -1,10 +1,10 @@
-/** The first words of log lines, read from the programs of a built checkout. */
+/** Extracts the first words of log lines from the bundles of a built checkout. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 
-/** Lists how the lines begin that the programs log. */
+/** Lists the prefixes of the messages that are logged. */
 export function logLinesOf(folder: string): string[] {
   const logged = beginningsIn(folder, (node) => {
     const isCall = ts.isCallExpression(node) && isLogger.test(node.expression.getText())
@@ -15,7 +15,10 @@ export function logLinesOf(folder: string): string[] {
 
 const isLogger = /\blog(ger)?(\.\w+|\[.*\])$/
 
-/** Lines that are written far from where they are logged: the page for those who read the log names them. */
+/**
+ * The log lines that docs/troubleshooting.md quotes. This covers those that are built far from
+ * where they are logged.
+ */
 function documentedIn(folder: string): string[] {
   const page = readFileSync(join(folder, 'docs/troubleshooting.md'), 'utf8')
   // Other tables have the names of fields, such as `kid`, with which many other texts begin.
@@ -28,7 +31,7 @@ function documentedIn(folder: string): string[] {
   return textsOf(folder).filter((text) => lines.some((line) => text.startsWith(line)))
 }
 
-/** Lists every text in the programs, logged or not. A line may be written in one place and logged in another. */
+/** Lists the prefix of every string in the bundles, logged or not. */
 export function textsOf(folder: string): string[] {
   return beginningsIn(folder, (node) =>
     ts.isStringLiteralLike(node) || ts.isTemplateExpression(node) ? node : undefined,
@@ -56,12 +59,15 @@ function beginningsIn(folder: string, select: (node: ts.Node) => ts.Node | undef
 export function firstWordsOf(message: ts.Node): string[] {
   return readingsOf(message).flatMap((line) => {
     const words = /^[a-z]\w*( .*?)?(:|$)/i.exec(line)?.[0]
-    // A value that is missing leaves a gap. No line is logged like that.
+    // An empty substitution leaves a gap, and no line is really logged like that.
     return words === undefined || / [ :,]/.test(words) ? [] : [words]
   })
 }
 
-/** The texts that an expression may become. Three dots stand for what only the running program knows. */
+/**
+ * The strings that an expression can evaluate to. `...` stands for a value that is only known at
+ * run time.
+ */
 function readingsOf(node: ts.Node): string[] {
   if (ts.isStringLiteralLike(node)) return [node.text]
   if (ts.isParenthesizedExpression(node)) return readingsOf(node.expression)
@@ -72,7 +78,7 @@ function readingsOf(node: ts.Node): string[] {
     return node.templateSpans.reduce(
       (before, { expression, literal }) =>
         before.flatMap((head) =>
-          // What follows the first colon is not needed.
+          // Only the text up to the first colon is needed.
           head.includes(':')
             ? [head]
             : readingsOf(expression).map((value) => head + value + literal.text),
@@ -84,7 +90,7 @@ function readingsOf(node: ts.Node): string[] {
   return value === undefined ? ['...'] : readingsOf(value)
 }
 
-/** What a constant is set to, in the blocks around its use. */
+/** The initializer of a constant that is declared in an enclosing block. */
 function constantOf({ text, parent }: ts.Identifier): ts.Expression | undefined {
   for (let block = parent; block !== undefined && !ts.isSourceFile(block); block = block.parent) {
     if (!ts.isBlock(block) && !ts.isCaseClause(block)) continue

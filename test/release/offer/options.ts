@@ -1,21 +1,24 @@
-/** What the options of a built checkout take, and what each value means: of itself, and if the option is not given. */
+/**
+ * Lists the values that a built checkout's options accept, how each is interpreted, and the
+ * defaults.
+ */
 
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { pino } from 'pino'
 import type { Options } from 'preforkd'
 
-/** An option of the command, with the values that it takes as `--help` shows them. */
+/** A CLI option, with its accepted values as `--help` shows them. */
 export interface Flag {
   readonly name: string
   /** Such as `<TIME|off>`. */
   readonly takes: string
 }
 
-/** Options as a program gives them. */
+/** Options as a program passes them. */
 export type Given = Readonly<Record<string, unknown>>
 
-/** Servers of each kind. Options are tried with all of them. */
+/** A server of each kind. Every option is tried with all of them. */
 const kinds: Readonly<Record<string, Given>> = {
   tcp: { handler: '/file' },
   http: { handler: '/file', protocol: 'http' },
@@ -24,7 +27,9 @@ const kinds: Readonly<Record<string, Given>> = {
   server: { server: 'program --flag' },
 }
 
-/** For options that none of those takes: they need other options, or say themselves what serves. */
+/**
+ * For options that none of those accepts, because they need other options or choose what serves.
+ */
 const rarer: Readonly<Record<string, Given>> = {
   'any kind': {},
   'much more': {
@@ -40,14 +45,14 @@ const rarer: Readonly<Record<string, Given>> = {
 }
 
 /**
- * A value for each word that stands for one in `--help`, and for an option that needs another one. No default has such a
- * number.
+ * A sample value for each placeholder in `--help`, and for options that need a specific one. No
+ * default equals these numbers.
  */
 const samples: Readonly<Record<string, string | number | readonly string[]>> = {
   ADDRESS: '127.0.0.1:7007',
   COMMAND: 'program --flag',
   DIRECTORY: '/directory',
-  // A log file must be in a folder that the user may write to.
+  // A log file must be in a directory that the user can write to.
   FILE: `/tmp/preforkd-offer-${process.pid}`,
   FLAG: ['--no-warnings'],
   GROUP: 'nogroup',
@@ -68,14 +73,14 @@ const samples: Readonly<Record<string, string | number | readonly string[]>> = {
 
 const hooks = ['onGone', 'onIdle', 'onOverload', 'onReady', 'onReload', 'onRound', 'onSpawn']
 
-/** Values for the options that only code can give. */
+/** Sample values for the options that can only be set from code. */
 const samplesOfCode: Given = {
   ...Object.fromEntries([...hooks, 'onStop'].map((name) => [name, () => {}])),
   env: { NAME: 'value' },
   log: pino({ level: 'silent' }),
 }
 
-/** Lists the values that are taken, and the defaults. */
+/** Lists the accepted values, and the defaults. */
 export async function optionsOf(folder: string, flags: readonly Flag[]): Promise<string[]> {
   const read = await readerOf(folder)
   const offered = new Set<string>()
@@ -109,7 +114,7 @@ export async function optionsOf(folder: string, flags: readonly Flag[]): Promise
   return [...offered]
 }
 
-/** Gives every option to some server, and makes as few servers as possible. */
+/** Distributes all options over as few valid servers as possible. */
 export async function serversWithAll(folder: string, flags: readonly Flag[]): Promise<Given[]> {
   const read = await readerOf(folder)
   const servers: Given[] = Object.values({ ...kinds, ...rarer })
@@ -125,7 +130,7 @@ export async function serversWithAll(folder: string, flags: readonly Flag[]): Pr
   return servers.filter((_, at) => changed.has(at))
 }
 
-/** Gives what reads options: it returns undefined if they are refused. */
+/** Returns a function that resolves options, or returns undefined if they are rejected. */
 async function readerOf(folder: string): Promise<(given: Given) => Options | undefined> {
   const { createPreforker } = await import(pathToFileURL(join(folder, 'dist/index.js')).href)
   return (given) => {
@@ -146,14 +151,14 @@ function valuesOf(name: string, takes: string): unknown[] {
   })
 }
 
-/** The value that a server has for an option. Some options have no name of their own there. */
+/** The resolved value of an option. Some options are merged into other fields. */
 function meaningOf(name: string, options: Options): string {
   if (name in options) return shown(options[name as keyof Options])
   const { serves, fixed, minSpare, hooks } = options
   return shown({ serves, fixed, minSpare, hooks })
 }
 
-/** A value as text, also if it is none of JSON. */
+/** Formats a value, including those that JSON cannot represent. */
 function shown(value: unknown): string {
   if (typeof value === 'object' && value !== null && 'info' in value) return 'a logger'
   const text = JSON.stringify(value, (_, inner) => (typeof inner === 'function' ? 'f()' : inner))

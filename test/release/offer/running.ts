@@ -1,4 +1,7 @@
-/** What a server of a built checkout says to its kids and to those who see to it, and what it takes from kids. */
+/**
+ * Lists what a running server of a built checkout exchanges with its kids and with monitoring
+ * tools.
+ */
 
 import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
@@ -10,10 +13,13 @@ import { commandOf } from '../releases.js'
 
 const kid = fileURLToPath(new URL('kid.mjs', import.meta.url))
 const places = ['/status', '/kids/3', '/connections', '/options', '/metrics', '/healthz', '/readyz']
-/** For programs that know other servers. */
+/** The status formats of other servers (PHP-FPM, Apache), for existing tools. */
 const asElsewhere = ['/fpm', '/fpm?json&full', '/server-status?auto']
 
-/** Runs a server through all that its kid can say and hear. Lists that, and the fields of what the server tells of itself. */
+/**
+ * Drives a server through every line that its kid can send and receive. Lists those lines, and the
+ * fields of the admin responses.
+ */
 export async function runningOf(t: Test, folder: string): Promise<string[]> {
   const control = new Deploy(t).path('control')
   const args = ['--no-config', '--listen', 'web=127.0.0.1:0', '--control', control]
@@ -25,7 +31,7 @@ export async function runningOf(t: Test, folder: string): Promise<string[]> {
     return text
   }
   const kidDid = async (words: string) => {
-    // The parent kills a kid for a line that it does not take.
+    // The parent kills a kid for a line that it does not accept.
     const { msg } = await server.logged(new RegExp(`^(kid ${words}|killed kid)`))
     if (msg.startsWith('killed')) throw new Error(msg)
   }
@@ -47,12 +53,12 @@ export async function runningOf(t: Test, folder: string): Promise<string[]> {
   await answerTo('POST', '/kids/3/signal?name=TERM')
   t.equal(await server.end(t), 0, 'exit code')
   client.destroy()
-  t.same(server.lines(/^killed kid \d+: protocol/), [], 'the parent takes every line')
+  t.same(server.lines(/^killed kid \d+: protocol/), [], 'the parent accepts every line')
   const said = server.log.filter(({ stream }) => stream === 'stdout')
   return [...fields, ...said.map(({ msg }) => msg.replaceAll(/\b[1-9]\d*/g, 'N'))]
 }
 
-/** The names in an answer, without the values. */
+/** The field names in a response, without their values. */
 function fieldsOf(answer: string): string[] {
   try {
     return pathsOf(JSON.parse(answer))
