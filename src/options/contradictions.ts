@@ -1,4 +1,7 @@
-/** Finds options that are valid by themselves but not together: by the rules in the rows, and by rules for several options. */
+/**
+ * Rejects combinations of options that conflict, using the rules in the option rows and the
+ * multi-option rules below.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { refuseIf, UsageError } from '../errors.js'
@@ -16,7 +19,9 @@ import type { Rule, Values } from './row.js'
 
 export const servingNames = ['handler', 'app', 'program', 'kid', 'server'] as const
 
-/** The value of an option that was not given. Plain connections and programs that listen may have another default. */
+/**
+ * An option's default value, which may differ for plain TCP and for programs that call listen().
+ */
 export function standardOf(name: OptionName, { protocol = 'tcp', app }: Values): unknown {
   const { kind, default: standard, plainDefault, appDefault } = rowOf(name)
   const usual = protocol === 'tcp' ? (plainDefault ?? standard) : standard
@@ -24,20 +29,25 @@ export function standardOf(name: OptionName, { protocol = 'tcp', app }: Values):
   return given === undefined ? undefined : kind.read(given, name)
 }
 
-/** Whether an option changes anything. At its default value it contradicts nothing. */
+/** Whether an option is set to a non-default value. At its default it conflicts with nothing. */
 function counts(name: string, given: Values): boolean {
   const value = given[name]
   return value !== undefined && !isDeepStrictEqual(value, standardOf(name as OptionName, given))
 }
 
-/** The name of an option in a sentence. If the option always has a value, the value is added. */
+/**
+ * Describes an option in an error message. For an option with a keyword default, includes the
+ * value.
+ */
 function named(name: string, given: Values): string {
   const { default: standard, plainDefault } = rowOf(name as OptionName)
   const hasWord = typeof given[name] === 'string' && typeof standard === 'string'
   return hasWord && plainDefault === undefined ? `${name} ${show(given[name])}` : name
 }
 
-/** Pairs of options that exclude each other, in the order of the sentence, and the reason. */
+/**
+ * The pairs of mutually exclusive options that involve `name`, in message order, with the reason.
+ */
 export function exclusionsOf(name: OptionName): { pair: [string, string]; why: string }[] {
   const { excludes = [], excludedBy = [] } = rowOf(name)
   return [
@@ -50,14 +60,14 @@ export function exclusionsOf(name: OptionName): { pair: [string, string]; why: s
   ]
 }
 
-/** Whether two given options exclude each other. */
+/** Whether two options are both set and mutually exclusive. */
 export function exclude(one: OptionName, other: OptionName, given: Values): boolean {
   const all = [...exclusionsOf(one), ...exclusionsOf(other)]
   const isPair = all.some(({ pair }) => pair.includes(one) && pair.includes(other))
   return isPair && counts(one, given) && counts(other, given)
 }
 
-/** Throws UsageError for the first two options that contradict each other. */
+/** Throws UsageError for the first conflict between options. */
 export function refuseContradictions(given: Values, pool: Pool): void {
   refuseIf(
     servingNames.every((name) => given[name] === undefined),
@@ -95,7 +105,7 @@ export function refuseContradictions(given: Values, pool: Pool): void {
   }
 }
 
-/** The options that another one needs: `handler and protocol "tcp"`. */
+/** Describes the options that another one requires, such as `handler and protocol "tcp"`. */
 export function needed(options: Readonly<Record<string, readonly string[] | 'any'>>): string {
   return Object.entries(options)
     .map(([name, values]) =>
@@ -104,7 +114,7 @@ export function needed(options: Readonly<Record<string, readonly string[] | 'any
     .join(' and ')
 }
 
-/** Rules that do not fit in rows: how sizes and places belong together. */
+/** Rules that span several options, and so do not fit in one option's row. */
 const among: readonly Rule[] = [
   {
     options: ['startKids', 'minSpare'],

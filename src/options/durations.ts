@@ -1,14 +1,14 @@
-/** Parses and writes durations such as `500ms`, `5s`, `1m30s` and `1h`. Used for options and flags. */
+/** Parses and formats durations such as `500ms`, `5s`, `1m30s` and `1h`. */
 
 import { UsageError } from '../errors.js'
 
-/** The longest duration, in milliseconds: 24 days. From 2^31 ms (24.8 days) on, a timer of Node.js would fire at once. */
+/** 24 days. A Node.js timer of 2^31 ms (24.8 days) or more would fire immediately. */
 export const MAX_DURATION = 24 * 24 * 3_600_000
 
 const milliseconds = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 type Unit = keyof typeof milliseconds
 
-/** A number and its unit, in the ways that systemd, nginx, gunicorn and people write it. */
+/** A number and its unit, in the spellings of systemd, nginx, gunicorn and plain English. */
 const PART = /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)/
 const DURATION = new RegExp(`^(${PART.source}\\s*)+$`, 'i')
 const PARTS = new RegExp(PART.source, 'gi')
@@ -16,9 +16,9 @@ const PARTS = new RegExp(PART.source, 'gi')
 /** Describes a duration in error messages. */
 export const durationExpected = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
 
-/** Parses a duration with its units. Returns milliseconds. `what` names it in the error. */
+/** Parses a duration with units into milliseconds. `label` names the value in error messages. */
 export function parseDuration(text: string, what = 'a duration'): number {
-  // Nobody needs a longer text, and a hostile one could take long to match.
+  // Limit the length first: a hostile string could make the regular expression slow.
   if (text.length > 64 || !DURATION.test(text)) {
     const shown = text.length > 64 ? `${text.slice(0, 61)}...` : text
     const hint = /^\d{1,9}$/.test(text) ? `: add a unit, ${text}s or ${text}ms` : ''
@@ -40,7 +40,7 @@ function unitOf(word: string): Unit {
   return word[0] as Unit
 }
 
-/** Writes milliseconds as the shortest text that `parseDuration` can read. */
+/** Formats milliseconds as the shortest string that `parseDuration` accepts. */
 export function formatDuration(ms: number): string {
   for (const unit of ['h', 'm', 's'] as const) {
     if (ms > 0 && ms % milliseconds[unit] === 0) return `${ms / milliseconds[unit]}${unit}`

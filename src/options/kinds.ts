@@ -1,4 +1,4 @@
-/** The kinds of values that options have: how to read, check and write each. Used by the rows. */
+/** The value types of options, each with its parser, validator and formatter. */
 
 import { fileURLToPath } from 'node:url'
 import { absolutePath } from '../directory.js'
@@ -6,44 +6,53 @@ import { UsageError } from '../errors.js'
 import { durationExpected, formatDuration, MAX_DURATION, parseDuration } from './durations.js'
 import { formatSize, MAX_SIZE, parseSize, sizeExpected } from './sizes.js'
 
-/** A number of milliseconds, or a text with a unit: `500ms`, `5s`, `2m`, `1h`. From 1 ms to 24 days. */
+/**
+ * A number of milliseconds, or a string with a unit: `500ms`, `5s`, `2m`, `1h`. From 1 ms to 24
+ * days.
+ */
 export type Duration = number | string
 
-/** A number of bytes, or a text with a unit: `300MB`, `1GiB`. From 1 MB to 1 PB. */
+/** A number of bytes, or a string with a unit: `300MB`, `1GiB`. From 1 MB to 1 PB. */
 export type Size = number | string
 
-/** `Given` is what a user may give, and `Value` is the checked value. */
+/**
+ * The value type of an option. `Input` is what a user may pass, and `Value` is the validated
+ * result.
+ */
 export interface Kind<Given, Value> {
   /**
-   * Stands for the value in `--help`. In brackets if the flag alone means `on`. undefined if only code can give the value.
+   * The value's placeholder in `--help`, in brackets if the bare flag means `on`. Undefined if the
+   * option can only be set from code.
    */
   readonly placeholder: string | undefined
-  /** Checks a value. Throws UsageError; `called` is the name that the user has written. */
+  /** Validates a value, or throws UsageError. `label` is the option's name as the user wrote it. */
   read(given: unknown, called: string): Value
-  /** Writes the value as a person would. */
+  /** Formats the value for display. */
   write(value: NonNullable<Value>): string
-  /** Converts the text of a flag or variable. Without this, the text itself is the value. */
+  /** Converts the string of a flag or environment variable. By default the string is the value. */
   fromText?(text: string): unknown
-  /** Whether white space around the value belongs to it. */
+  /** Whether leading and trailing whitespace is part of the value. */
   readonly isVerbatim?: boolean
   /** Whether the option can be off. Its value is then undefined. */
   readonly hasOff?: boolean
-  /** Whether the flag can be given several times. */
+  /** Whether the flag can be repeated. */
   readonly isList?: boolean
-  /** Whether the value is a path, relative to the place where it was written. */
+  /**
+   * Whether the value is a path, resolved relative to the file or directory in which it was set.
+   */
   readonly isPath?: boolean
-  /** The words that may be given instead of a path. */
+  /** Keywords that are accepted instead of a path. */
   readonly words?: readonly string[]
-  /** Only for the type. No kind sets it. */
+  /** Phantom member that carries the `Input` type. Never set. */
   readonly given?: Given
 }
 
-/** The smallest memory limit of a kid, in bytes. A kid in any language needs that much. */
+/** The lowest RSS limit for a kid, in bytes. A kid in any language needs at least this much. */
 const MIN_RSS = 1_000_000
-/** The largest number of a user or group. The next one is -1, which means none. */
+/** The largest uid or gid. The next value is (uid_t)-1, which means none. */
 const MAX_ID = 2 ** 32 - 2
 
-/** Writes a value for an error message. */
+/** Formats a value for an error message. */
 export function show(value: unknown): string {
   if (typeof value === 'string') {
     return JSON.stringify(value.length > 100 ? `${value.slice(0, 97)}...` : value)
@@ -53,12 +62,14 @@ export function show(value: unknown): string {
   return typeof value === 'function' ? 'a function' : String(value)
 }
 
-/** Throws the error for a value that is not as expected. */
+/** Throws the UsageError for an invalid value. */
 export function refuse(called: string, expected: string, given: unknown): never {
   throw new UsageError(`${called} must be ${expected}, not ${show(given)}`)
 }
 
-/** The name of a part of an option's value: `env.A in FILE`. For a flag, only the flag's name. */
+/**
+ * The label for a part of an option's value, such as `env.A in FILE`. A flag's label is unchanged.
+ */
 export function partOf(called: string, part: string | number): string {
   return called.replace(/^[a-z]\w*/, (name) => `${name}.${part}`)
 }
@@ -67,23 +78,23 @@ function isWithin(value: unknown, least: number, most: number): value is number 
   return Number.isInteger(value) && Number(value) >= least && Number(value) <= most
 }
 
-/** A whole number within limits. */
+/** An integer from `min` to `max`. */
 export function integer(least: number, most: number): Kind<number, number> {
   return {
     placeholder: 'N',
     read(given, called) {
-      // In a configuration file it may be in quotes.
+      // A configuration file may have the number in quotes.
       const number = typeof given === 'string' && /^-?\d+$/.test(given) ? Number(given) : given
       if (isWithin(number, least, most)) return number
       return refuse(called, `a whole number from ${least} to ${most}`, given)
     },
     write: String,
-    // If the text is no number, `read` refuses it.
+    // Leave a non-numeric string for `read` to reject.
     fromText: (text) => (/^\s*-?\d+\s*$/.test(text) ? Number(text) : text),
   }
 }
 
-/** A whole number within limits, or a word. */
+/** An integer from `min` to `max`, or a keyword. */
 export function integerOr<const Word extends string>(
   word: Word,
   least: number,
@@ -97,13 +108,13 @@ export function integerOr<const Word extends string>(
   }
 }
 
-/** A word as options have it: people also write ON and Abrupt, and `true` in a configuration file. */
+/** Normalizes a keyword: accepts any letter case, and booleans for `on` and `off`. */
 function wordIn(given: unknown): unknown {
   if (typeof given === 'boolean') return given ? 'on' : 'off'
   return typeof given === 'string' ? given.toLowerCase() : given
 }
 
-/** One of several words. */
+/** One of several keywords. */
 export function choice<const Word extends string>(
   words: readonly Word[],
   placeholder = words.join('|'),
@@ -119,7 +130,7 @@ export function choice<const Word extends string>(
   }
 }
 
-/** A text that matches a pattern. */
+/** A string that matches a pattern. */
 export function text(placeholder: string, expected: string, good: RegExp): Kind<string, string> {
   return {
     placeholder,
@@ -129,7 +140,10 @@ export function text(placeholder: string, expected: string, good: RegExp): Kind<
   }
 }
 
-/** Reads whole milliseconds, at least 1. `word` may be given instead. */
+/**
+ * Reads a duration of at least 1 ms, in whole milliseconds. `word` is an alternative keyword to
+ * mention in the error.
+ */
 function readDuration(given: unknown, called: string, word?: string): number {
   if (typeof given !== 'number' && typeof given !== 'string') {
     const or = word === undefined ? '' : `, or ${word}`
@@ -164,7 +178,7 @@ export const durationOrNever: Kind<Duration | 'never', number | 'never'> = {
   write: (value) => (value === 'never' ? value : formatDuration(value)),
 }
 
-/** A size of a kid's memory, in bytes; or `off`, which becomes undefined. */
+/** A kid's memory size in bytes, or `off`, which becomes undefined. */
 export const sizeOrOff: Kind<Size | 'off', number | undefined> = {
   placeholder: 'SIZE|off',
   hasOff: true,
@@ -180,7 +194,7 @@ export const sizeOrOff: Kind<Size | 'off', number | undefined> = {
   write: formatSize,
 }
 
-/** A percentage, as a number or as text with or without `%`. The value is a fraction. */
+/** A percentage, as a number or as a string with an optional `%`. The value is a fraction. */
 export const percentage: Kind<number | string, number> = {
   placeholder: 'N%',
   read(given, called) {
@@ -193,7 +207,7 @@ export const percentage: Kind<number | string, number> = {
   write: (value) => `${Number((value * 100).toFixed(6))}%`,
 }
 
-/** A path, made absolute. `what` describes it in errors. */
+/** A path, made absolute. `description` names the file in error messages. */
 export function path(placeholder: string, what: string): Kind<string, string> {
   return {
     placeholder,
@@ -206,7 +220,7 @@ export function path(placeholder: string, what: string): Kind<string, string> {
   }
 }
 
-/** One or more paths, made absolute. `what` describes the file of each in errors. */
+/** One or more paths, made absolute. `description` names the files in error messages. */
 export function paths(what: string): Kind<string | readonly string[], readonly string[]> {
   const { placeholder, read } = path('FILE', what)
   const expected = `one or more paths of ${what}`
@@ -242,7 +256,7 @@ export const module: Kind<string | URL, string> = {
   write: (value) => JSON.stringify(value),
 }
 
-/** A line for the shell, or a program with its arguments. */
+/** A shell command line, or an array of a program and its arguments. */
 export const command: Kind<string | readonly string[], string | readonly string[]> = {
   placeholder: 'COMMAND',
   read(given, called) {
@@ -255,14 +269,14 @@ export const command: Kind<string | readonly string[], string | readonly string[
   write: (value) => JSON.stringify(value),
 }
 
-/** A user or group, by name or number. Whether it exists is checked when it is used. */
+/** A user or group, by name or ID. Its existence is checked only when it is used. */
 export function account(kind: 'user' | 'group'): Kind<string | number, string | number> {
   return {
     placeholder: kind.toUpperCase(),
     read(given, called) {
       const id = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given
       if (isWithin(id, 0, MAX_ID)) return id
-      // Names that useradd accepts, and the domains and dots of directory services.
+      // Allow the names that useradd accepts, plus the domains and dots of directory services.
       if (typeof id === 'string' && /^\w[\w.@\\-]*\$?$/.test(id)) return id
       return refuse(called, `the name or ID of a ${kind}`, given)
     },
@@ -270,7 +284,7 @@ export function account(kind: 'user' | 'group'): Kind<string | number, string | 
   }
 }
 
-/** A value that only code can give. `isGood` checks it. */
+/** A value that can only be set from code, such as a function. */
 export function codeOnly<Value>(
   expected: string,
   isGood: (given: unknown) => boolean,

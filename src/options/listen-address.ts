@@ -1,60 +1,64 @@
-/** Addresses to listen on: parses the text of an option or a flag for the system layer. */
+/** Parses and formats listen addresses. */
 
 import { isIPv4, isIPv6 } from 'node:net'
 import { UsageError } from '../errors.js'
 
-/** What clients speak at an address. */
+/** Whether an address uses TLS. */
 interface Encryption {
-  /** They speak TLS. */
+  /** Clients connect with TLS. */
   tls?: true
 }
 
-/** Where a listener listens. `name` is the given name, or the address in its shortest complete form. */
+/**
+ * A TCP or Unix socket address. `name` is the user's name for it, or else the shortest complete
+ * address.
+ */
 export type SocketAddress = Encryption &
-  // Host `::` means all addresses of the machine, those of IPv4 too unless `ipv6Only` is true.
+  // Host `::` means all local addresses, including IPv4 unless `ipv6Only` is set.
   (
     | { kind: 'tcp'; name: string; host: string; port: number; ipv6Only?: boolean }
-    // `user` and `group` own the file: names, or numbers.
+    // `user` and `group` set the owner of the socket file, by name or ID.
     | { kind: 'unix'; name: string; path: string; mode?: number; user?: string; group?: string }
   )
 
-/** An address, or sockets that another program has opened and handed in. */
+/** A socket address, or sockets inherited from another program (socket activation). */
 export type ListenAddress =
   | SocketAddress
   | (Encryption &
-      // A port alone: 127.0.0.1 and ::1, so a listener for each. `localhost` may mean either of them. With `ipv4Only` there
-      // is no ::1.
+      // A bare port: one listener each for 127.0.0.1 and ::1, because `localhost` may resolve to
+      // either. `ipv4Only` omits ::1.
       (
         | { kind: 'loopback'; name: string; port: number; ipv4Only?: boolean }
         | { kind: 'fd'; name: string; fd: number }
-        // All handed-in sockets, or those with a name. Several may have the same name.
+        // All activated sockets, or those with a given name, which several may share.
         | { kind: 'handed'; name: string; wanted: 'all' | { name: string } }
-        // The server has no clients.
+        // `listen: 'off'`: the server has no clients.
         | { kind: 'none'; name: string }
       ))
 
-/** The largest descriptor: the default limit of Linux (fs.nr_open). */
+/** The highest file descriptor under Linux's default limit (fs.nr_open). */
 export const MAX_FD = 1_048_575
 
 const NAMED = /^([A-Za-z][A-Za-z0-9_.-]{0,62})=(.*)$/s
 const PORT = /^(?:(.*):)?(\d+)$/s
-/** After any address, alone or among other settings. */
+/** The `tls` query parameter, alone or among others. */
 const TLS = /(\?|(?<=\?.*)&)tls(?:=1)?(&|$)/s
 const IPV6_ONLY = /^(\[::\]:\d+)\?ipv6only=1$/
 const HOSTNAME = /^(?!-)[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/
-/** Words before a colon that mean other kinds of listeners. They cannot be host names. */
+/** Prefixes that select other kinds of listeners, and so cannot be host names. */
 const KEYWORD = /^(fd|systemd|unix)$/i
 const MODE = /^mode=(0?[0-7]{3})$/
 const OWNER = /^(user|group)=((?!-)[\w.@-]{1,64})$/
 const FD = /^fd:(?:\/\/)?(.*)$/s
 const FD_NUMBER = /^\d{1,7}$/
 const HANDED = /^systemd(?::(.*))?$/s
-/** The names that systemd allows, and the addresses that Server::Starter uses as names. */
+/** The socket names that systemd allows, and the addresses that Server::Starter uses as names. */
 const HANDED_NAME = /^[ -~]{1,255}$/
 
 /**
- * Parses `PORT` for this machine alone, `HOST:PORT`, `[IPV6]:PORT`, `:PORT` or `*:PORT` for all addresses of the machine, `unix:/PATH?mode=0660&user=NAME&group=NAME`, `fd:N`, `systemd` or
- * `systemd:NAME`. Each may have `NAME=` before it, and `?tls` behind it. Throws UsageError; `what` names the option in its sentence.
+ * Parses `PORT` (loopback only), `HOST:PORT`, `[IPV6]:PORT`, `:PORT` or `*:PORT` (all addresses),
+ * `unix:/PATH?mode=0660&user=NAME&group=NAME`, `fd:N`, `systemd` or `systemd:NAME`. Each may have a
+ * `NAME=` prefix and a `?tls` suffix. Throws UsageError, in which `label` names the option.
  */
 export function parseListenAddress(text: string, what = 'a listen address'): ListenAddress {
   const refuse = (must: string): never => {
@@ -81,15 +85,15 @@ function parsePlain(text: string, refuse: Refuse): ListenAddress {
   return parseTcp(address, name, refuse)
 }
 
-/** Instead of an address: the server has no clients. */
+/** The keyword for a server without clients. */
 const nowhere = 'off'
 
-/** Whether a server has clients. One for a queue or for timers has none. */
+/** Whether a server has clients. A queue worker or timer process has none. */
 export function hasClients({ listen }: { readonly listen: readonly ListenAddress[] }): boolean {
   return listen[0]?.kind !== 'none'
 }
 
-/** Whether a text may stand before `=` in an address. */
+/** Whether a string is valid as the `NAME` in `NAME=ADDRESS`. */
 export function isListenerName(text: string): boolean {
   return NAMED.exec(`${text}=`)?.[2] === ''
 }
@@ -113,7 +117,7 @@ function parseTcp(address: string, name: string | undefined, refuse: Refuse): Li
   return { kind: 'tcp', name: name ?? formatTcp(where), ...where }
 }
 
-/** Checks a host, and returns it without brackets. */
+/** Validates a host, and returns it without brackets. */
 function checkHost(host: string, refuse: Refuse): string {
   if (host === '' || host === '*') return '::'
   if (host.startsWith('[') && host.endsWith(']')) {
@@ -121,7 +125,7 @@ function checkHost(host: string, refuse: Refuse): string {
     return isIPv6(inner) ? inner : refuse('have an IPv6 address in the brackets')
   }
   if (isIPv6(host)) refuse('have its IPv6 address in brackets, as in [::1]:8000')
-  // Digits and dots must be an IPv4 address. A mistyped one must not be looked up as a name.
+  // Digits and dots must form an IPv4 address, so that a typo is not resolved as a host name.
   const good = /^[\d.]+$/.test(host) ? isIPv4(host) : HOSTNAME.test(host) && !KEYWORD.test(host)
   return good ? host : refuse(form)
 }
@@ -170,7 +174,10 @@ function formatTcp({
   return `[${host}]:${port}${ipv6Only ? '?ipv6only=1' : ''}`
 }
 
-/** The addresses that a port alone stands for. If it has no name of its own, each is named by its address. */
+/**
+ * The addresses that a bare port expands to. Unless the port has a name, each is named by its
+ * address.
+ */
 export function loopbackOf(
   address: Extract<ListenAddress, { kind: 'loopback' }>,
 ): readonly TcpAddress[] {
@@ -186,24 +193,27 @@ export function loopbackOf(
   return (ipv4Only ? ['127.0.0.1'] : ['127.0.0.1', '::1']).map(at)
 }
 
-/** Whether an IPv6 address gets no connections of IPv4. Only `::` can get them. */
+/** Whether an IPv6 listener rejects IPv4 clients. Only `::` can be dual-stack. */
 export function isIPv6Only({ host, ipv6Only }: TcpAddress): boolean {
   return host !== '::' || ipv6Only === true
 }
 
-/** As `formatListenAddress`, and with `?tls` where clients speak it. */
+/** Like `formatListenAddress`, plus `?tls` for a TLS listener. */
 export function writeListenAddress(address: ListenAddress): string {
   const place = formatListenAddress(address)
   return address.tls ? `${place}${place.includes('?') ? '&' : '?'}tls` : place
 }
 
-/** As `writeListenAddress`, and with the name before it if somebody has given one. */
+/** Like `formatAddressWithTls`, plus the `NAME=` prefix if the user has named the listener. */
 export function writeNamedAddress(address: ListenAddress): string {
   const place = writeListenAddress(address)
   return isListenerName(address.name) ? `${address.name}=${place}` : place
 }
 
-/** Writes the address without name, mode, owner and `?tls`, for messages. An abstract Unix name begins with @. */
+/**
+ * Formats an address for messages, without name, mode, owner or `?tls`. An abstract Unix name
+ * starts with @.
+ */
 export function formatListenAddress(address: ListenAddress): string {
   switch (address.kind) {
     case 'tcp':

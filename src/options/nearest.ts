@@ -1,6 +1,6 @@
-/** Finds the known word that somebody has probably meant. Used for options and commands that do not exist. */
+/** Suggests the intended word for a mistyped option or command. */
 
-/** The nearest of these words, if it is near enough to be meant. Letter case, `-` and `_` do not count. */
+/** The closest known word within an edit distance of 2. Letter case, `-` and `_` are ignored. */
 export function nearest<Word extends string>(
   written: string,
   known: readonly Word[],
@@ -8,12 +8,12 @@ export function nearest<Word extends string>(
   const plain = (text: string): string => text.toLowerCase().replace(/[-_]/g, '')
   const near = known
     .map((word) => ({ word, distance: editDistance(plain(written), plain(word)) }))
-    // Of two that are as near, a wrong letter is likelier than a missing one: kidz means kids, not kid.
+    // On a tie, a wrong letter is more likely than an extra one: "kidz" means "kids", not "kid".
     .sort((a, b) => a.distance - b.distance || b.word.length - a.word.length)[0]
   return near !== undefined && near.distance <= 2 ? near.word : undefined
 }
 
-/** The Levenshtein distance: how many characters to insert, delete or replace. */
+/** The Levenshtein distance: the number of characters to insert, delete or replace. */
 function editDistance(from: string, to: string): number {
   let above = Array.from({ length: to.length + 1 }, (_, i) => i)
   for (const [i, char] of [...from].entries()) {

@@ -1,19 +1,19 @@
-/** Parses flags of Node.js, and refuses those that kids cannot have. Used for options and before kids are spawned. */
+/** Parses Node.js command-line flags, and rejects those that kids cannot use. */
 
 import { UsageError } from '../errors.js'
 
 /** One flag, with its value if it has one. */
 export interface NodeFlag {
-  /** The full name, with dashes instead of underscores. Node.js treats both the same. */
+  /** The full name, with underscores normalized to dashes. Node.js accepts both. */
   readonly name: string
   readonly value: string | undefined
-  /** The flag as it was given: one word or two. */
+  /** The original command-line arguments of the flag: one or two. */
   readonly words: readonly string[]
 }
 
 const otherProgram = 'with this flag, Node.js would not run the kid'
 
-/** Flags that kids cannot have, and why. */
+/** Flags that kids cannot use, each with the reason. */
 // biome-ignore format: one row a line
 const unfit: readonly { readonly name: RegExp; readonly because: string }[] = [
   { name: /^--(inspect|debug)(-|$)/, because: 'all kids would use the same port; use inspectKids to give each its own' },
@@ -24,7 +24,9 @@ const unfit: readonly { readonly name: RegExp; readonly because: string }[] = [
   { name: /^(-h|--help|-v|--version|--v8-options|--completion-bash|-|--)$/, because: otherProgram },
 ]
 
-/** Parses flags, in their order. A value in a word of its own never begins with a dash: Node.js requires that. */
+/**
+ * Parses flags in order. As in Node.js, a value in a separate argument never starts with a dash.
+ */
 export function readFlags(words: readonly string[]): NodeFlag[] {
   const flags: NodeFlag[] = []
   for (let i = 0; i < words.length; i++) {
@@ -39,14 +41,17 @@ export function readFlags(words: readonly string[]): NodeFlag[] {
   return flags
 }
 
-/** A word, in which quotes may stand. Node.js knows backslashes only between quotes, and no other white space. */
+/**
+ * One word of NODE_OPTIONS, with its quotes. Node.js splits only on spaces, and recognizes
+ * backslashes only inside quotes.
+ */
 const writtenWord = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
 
 function unquoted(word: string): string {
   return word.replace(/"((?:\\.|[^"\\])*)"/gs, (_, inner: string) => inner.replace(/\\(.)/gs, '$1'))
 }
 
-/** Parses NODE_OPTIONS. `text` is each flag as it was written, with its quotes. */
+/** Parses NODE_OPTIONS. `text` is each flag's original text, including quotes. */
 export function readNodeOptions(nodeOptions: string): (NodeFlag & { readonly text: string })[] {
   const written = nodeOptions.match(writtenWord) ?? []
   return readFlags(written.map(unquoted)).map((flag) => ({
@@ -55,12 +60,15 @@ export function readNodeOptions(nodeOptions: string): (NodeFlag & { readonly tex
   }))
 }
 
-/** Why kids cannot have a flag; undefined if they can. */
+/** Why kids cannot use a flag; undefined if they can. */
 export function whyUnfit({ name }: NodeFlag): string | undefined {
   return unfit.find((row) => row.name.test(name))?.because
 }
 
-/** Throws UsageError for the first word that is no flag for kids. `called` names the option. */
+/**
+ * Throws UsageError for the first argument that is not a valid flag for kids. `label` names the
+ * option.
+ */
 export function checkFlags(words: readonly string[], called: string): void {
   for (const flag of readFlags(words)) {
     const because = !flag.name.startsWith('-')

@@ -1,4 +1,7 @@
-/** Reads the options: fills in defaults, checks and freezes them. Used at the start and at each reload. */
+/**
+ * Validates the options, fills in defaults and freezes the result. Runs at startup and on each
+ * reload.
+ */
 
 import { availableParallelism } from 'node:os'
 import { InternalError, UsageError } from '../errors.js'
@@ -23,8 +26,9 @@ import { ofProgram } from './rows/serving.js'
 import type { Serves } from './serves.js'
 
 /**
- * Returns all options, complete, checked and frozen. Throws UsageError with one sentence on the first wrong option. `cores`: how many
- * this process may use. The size of the pool follows from that.
+ * Returns the complete, validated and frozen options. Throws UsageError for the first invalid
+ * option. `cpus` is the number of CPUs available to this process, and determines the default pool
+ * size.
  */
 export function parseOptions(input: PreforkerOptions, cores = availableParallelism()): Options {
   if (typeof input !== 'object' || input === null) refuse('options', 'an object', input)
@@ -34,7 +38,7 @@ export function parseOptions(input: PreforkerOptions, cores = availableParalleli
   const values: Record<string, unknown> = {}
   for (const name of optionNames) {
     if (merged.has(name)) continue
-    // An option that is off was given too, as undefined.
+    // An option that was set to `off` is present with the value undefined.
     values[name] = Object.hasOwn(given, name) ? given[name] : standardOf(name, given)
   }
   const read = values as unknown as Options
@@ -53,24 +57,24 @@ export function parseOptions(input: PreforkerOptions, cores = availableParalleli
     ...{ blocking: 'off', waitReady: 'off', proxyProtocol: 'off' },
     ...read,
     ...pool,
-    // Only a kid can say where its program listens, so even a pool on demand starts one.
+    // Only a kid can find out where its program listens, so even an on-demand pool starts one.
     startKids: read.listen.length === 0 ? Math.max(1, pool.startKids) : pool.startKids,
     serves: servesOf(given as Given),
     given: optionNames.filter((name) => Object.hasOwn(given, name)),
     keepAliveGiven: Object.hasOwn(given, 'keepAliveTimeout'),
-    // A kid with one slot may compute for as long as it likes.
+    // Without clients, default to one slot, because a one-slot kid may block indefinitely.
     slots: hasClients(read) || Object.hasOwn(given, 'slots') ? read.slots : 1,
-    // A job must not run in two releases at once.
+    // A background job must not run in two releases at once.
     reloadStep: read.reloadStep ?? (hasClients(read) ? undefined : 0),
     leaveTimeout: Object.hasOwn(given, 'leaveTimeout') ? read.leaveTimeout : read.stopTimeout,
     drainGrace: Object.hasOwn(given, 'drainGrace') ? read.drainGrace : usualGrace(read),
     hooks,
   }
-  // Do not freeze the logger. It belongs to the caller.
+  // Do not freeze the logger, which belongs to the caller.
   return Object.freeze({ ...freeze({ ...options, log: undefined }), log: options.log })
 }
 
-/** Checks each given option by itself. */
+/** Validates each explicitly set option on its own. */
 function readAll(input: object): Values {
   const given: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(input)) {
@@ -80,7 +84,10 @@ function readAll(input: object): Values {
   return given
 }
 
-/** Checks one option by itself. `called` is the user's name for it: `--slots`, `PREFORKD_SLOTS`, `slots in FILE`. */
+/**
+ * Validates one option on its own. `label` is how the user wrote it: `--slots`, `PREFORKD_SLOTS`,
+ * `slots in FILE`.
+ */
 export function checkOption(name: OptionName, value: unknown, called: string): void {
   rowOf(name).kind.read(value, called)
 }
@@ -91,7 +98,7 @@ type Given = Partial<
   readonly appArgs?: readonly string[]
 }
 
-/** What serves the connections. Exactly one of the five options was given. */
+/** Builds the `serves` union. Exactly one of the five serving options is set. */
 function servesOf(given: Given): Serves {
   const { handler, app, appArgs = [], program, kid, server, protocol = 'tcp' } = given
   if (handler !== undefined) {
@@ -104,7 +111,7 @@ function servesOf(given: Given): Serves {
   throw new InternalError('nothing serves the connections')
 }
 
-/** The sizes of a pool on a machine with so many cores, where only some were given. */
+/** Computes the pool limits, deriving those that were not set from the number of CPUs. */
 export function poolSize(
   given: Partial<Options & { kids: number; server: string }>,
   cores: number,
@@ -121,7 +128,9 @@ export function poolSize(
   return { fixed: false, startKids, minSpare, maxSpare, maxKids }
 }
 
-/** The default grace for idle connections. It is part of the time for a stop, and leaves half of that for other work. */
+/**
+ * The default `drainGrace`. It is capped at half of `stopTimeout`, to leave time for other work.
+ */
 function usualGrace({ keepAliveTimeout, stopTimeout }: Options): number | undefined {
   return keepAliveTimeout && Math.min(keepAliveTimeout, Math.floor(stopTimeout / 2))
 }
@@ -133,7 +142,7 @@ function freeze<T extends object>(value: T): Readonly<T> {
   return Object.freeze(value)
 }
 
-/** The error for an unknown option. `where` says where it was found. */
+/** Creates the error for an unknown option. `where` describes its source, such as a file. */
 export function unknownOption(name: string, where = ''): UsageError {
   const near = nearest(name, optionNames)
   const hint = near === undefined ? '' : `, did you mean ${near}?`

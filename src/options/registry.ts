@@ -1,4 +1,6 @@
-/** Every option has one row here. Types, names and defaults follow from the rows. All other code asks here. */
+/**
+ * The option registry. Each option has one row, from which its type, name and default are derived.
+ */
 
 import type { Kind } from './kinds.js'
 import type { Pool, Reader, Row, Rows, Rule } from './row.js'
@@ -12,7 +14,7 @@ import { processRows } from './rows/processes.js'
 import { servingRows } from './rows/serving.js'
 import type { Serves } from './serves.js'
 
-/** Not the type of one object: the comments that editors show stand in the types of its parts. */
+/** An intersection, not one object type, so that editors show the doc comments of each part. */
 type OwnRows = typeof servingRows &
   typeof poolRows &
   typeof deployRows &
@@ -22,20 +24,23 @@ type OwnRows = typeof servingRows &
   typeof logRows &
   typeof hookRows
 
-/** A feature adds its options to this type by a declaration, and to the rows by `addOptions`. */
+/** All option rows. A feature extends this type by declaration merging, and calls `addOptions`. */
 export interface AllRows extends OwnRows {}
-/** An interface extends the type of a constant only through another type. */
+/** An identity type: an interface can extend `typeof constant` only through an alias. */
 export type Of<Added> = Added
 
 const rows: Record<string, Row> = {}
-/** In the order in which they are shown. */
+/** All option names, in display order. */
 export const optionNames: OptionName[] = []
-/** Those that can be written as text. */
+/** The options that can be set from a string (a flag or an environment variable). */
 export const textNames: OptionName[] = []
-/** What features add to the rules for several options. */
+/** Multi-option rules that features have added. */
 export const addedRules: Rule[] = []
 
-/** Adds options, to be shown right after another one if there is that, and rules for several of them. */
+/**
+ * Registers options and multi-option rules. The options are listed after `after`, or else at the
+ * end.
+ */
 export function addOptions(added: Rows, after?: string, rules: readonly Rule[] = []): void {
   Object.assign(rows, added)
   const at = optionNames.indexOf(after as OptionName) + 1
@@ -61,21 +66,24 @@ type ValueOf<Each extends Row> =
   | (Each extends { default: unknown } ? never : undefined)
 
 /**
- * Functions that are called when something happens, with the arguments of the event of the same name. If one throws or
- * rejects, the error is logged and changes nothing. The server does not wait for them.
+ * Callbacks that receive the arguments of the event of the same name. If one throws or rejects, the
+ * error is logged and ignored. The server does not wait for them.
  */
 export type Hooks = {
   [Name in keyof typeof hookRows]?: GivenOf<(typeof hookRows)[Name]> | undefined
 }
 
-/** What `createPreforker` takes; everything may be left out but one of `handler`, `app`, `program`, `kid` and `server`. */
+/**
+ * The options of `createPreforker`. Only one of `handler`, `app`, `program`, `kid` and `server` is
+ * required.
+ */
 export type PreforkerOptions = {
   [Name in keyof AllRows]?: GivenOf<AllRows[Name]> | undefined
 }
 
 export const hookNames = Object.keys(hookRows) as (keyof Hooks)[]
 const parts = ['handler', 'app', 'appArgs', 'program', 'kid', 'server', 'protocol', 'kids'] as const
-/** Options that become part of `serves`, of the pool's size or of `hooks`. */
+/** Options that are merged into `serves`, the pool limits or `hooks`. */
 export const merged: ReadonlySet<string> = new Set([...parts, ...hookNames])
 type Merged = (typeof parts)[number] | keyof Hooks | keyof Pool
 
@@ -83,21 +91,29 @@ type Values = {
   readonly [Name in keyof AllRows as Exclude<Name, Merged>]: ValueOf<AllRows[Name]>
 }
 
-/** Options complete and checked; durations in milliseconds, sizes in bytes, paths absolute, and undefined where a thing is off. */
+/**
+ * The complete, validated options. Durations are in milliseconds, sizes in bytes, and paths
+ * absolute. An option that is off is undefined.
+ */
 export interface Options extends Values, Pool {
-  /** This and the next two are of features, and the kernel heeds them too. Without these features they are off. */
+  /** The `blocking` option. It and the next two belong to features, and are off without them. */
   readonly blocking: 'on' | 'off'
-  /** See the option. */
+  /** The `waitReady` option. */
   readonly waitReady: 'on' | 'off'
-  /** See the option. */
+  /** The `proxyProtocol` option. */
   readonly proxyProtocol: 'off' | 'required'
-  /** Made of `handler` and `protocol`, of `app` and `appArgs`, or of `program`, `kid` or `server`. */
+  /**
+   * Built from `handler` and `protocol`, from `app` and `appArgs`, or from `program`, `kid` or
+   * `server`.
+   */
   readonly serves: Serves
-  /** The options that were given. The defaults of some depend on more than other options. */
+  /**
+   * The names of the options that were set explicitly. Some defaults are only decided at run time.
+   */
   readonly given: readonly OptionName[]
-  /** Whether `given` has keepAliveTimeout. Only for programs that were written for 0.1.0. */
+  /** Whether `given` includes keepAliveTimeout. Kept for programs written for 0.1.0. */
   readonly keepAliveGiven: boolean
-  /** The hooks that were given. */
+  /** The hooks that were set. */
   readonly hooks: Readonly<Hooks>
 }
 
@@ -110,12 +126,12 @@ export function rowOf(name: OptionName): Row {
   return rows[name] as Row
 }
 
-/** Whether an option has this name. */
+/** Whether `name` is a registered option. */
 export function isOption(name: string): name is OptionName {
   return Object.hasOwn(rows, name)
 }
 
-/** The values of the options that a reader uses, by name. */
+/** Picks the options that a reader uses. */
 export function valuesFor<By extends Reader>(
   by: By,
   options: Options,
@@ -126,7 +142,7 @@ export function valuesFor<By extends Reader>(
   return Object.fromEntries(read) as Pick<Options, NamesReadBy<By>>
 }
 
-/** The default as a user would write it; empty if there is none. */
+/** An option's default as a user would write it; empty if there is none. */
 export function defaultText(name: OptionName): string {
   const { kind, usually, default: standard, plainDefault, appDefault, needs } = rowOf(name)
   if (usually !== undefined) return usually
@@ -134,12 +150,15 @@ export function defaultText(name: OptionName): string {
     typeof given === 'string' ? given : kind.write(kind.read(given, name) as NonNullable<unknown>)
   if (standard === undefined) return ''
   if (appDefault !== undefined) return `${write(standard)}, but ${write(appDefault)} for app`
-  // If plain connections cannot have the option, their default says nothing.
+  // Omit the TCP default if the option does not apply to plain TCP.
   if (plainDefault === undefined || needs !== undefined) return write(standard)
   return `${write(standard)} for http and scgi, ${write(plainDefault)} for tcp`
 }
 
-/** The options that have changed but need more than a reload. `takes` says what they need. */
+/**
+ * The changed options that a reload cannot apply, because they need an upgrade or a restart
+ * (`requires`).
+ */
 export function unchangeable(
   takes: NonNullable<Row['change']>,
   before: Options,
@@ -153,7 +172,7 @@ export function unchangeable(
     .filter(({ from, to }) => from !== to)
 }
 
-/** What the parent makes, each with the name of its option. */
+/** The files and sockets that the parent creates, each with the name of its option. */
 export function ownFilesOf(
   options: Options,
 ): { name: string; path: string; type: NonNullable<Row['makes']> }[] {

@@ -1,4 +1,6 @@
-/** The default limits for a request and its response, in milliseconds. Used by options and handlers. */
+/**
+ * The default timeouts for a request and its response, in milliseconds. Shared by options and kids.
+ */
 
 export const requestLimits = {
   headersTimeout: 10_000,
@@ -8,17 +10,20 @@ export const requestLimits = {
 } as const
 
 /**
- * Unless requestTimeout is given, a request has a second more for each of so many bytes that come. Apache has the same number
- * (`MinRate` of mod_reqtimeout).
+ * Unless requestTimeout is set, a request gets one more second per this many bytes received. Apache
+ * uses the same value (`MinRate` of mod_reqtimeout).
  */
 export const leastRate = 500
 
-/** What a kid reads of its limits. */
+/** The part of a kid's settings that holds these timeouts. */
 type Limits = { readonly [Name in keyof typeof requestLimits]: number | undefined } & {
   readonly given: readonly string[]
 }
 
-/** A limit as it was given: Infinity if it is off. Undefined if it was not given, since its default depends on the app. */
+/**
+ * An explicitly set timeout, or Infinity if it is off. Undefined if it was not set, because the
+ * default depends on the app.
+ */
 export function givenLimit(limits: Limits, name: keyof typeof requestLimits): number | undefined {
   return limits.given.includes(name) ? (limits[name] ?? Number.POSITIVE_INFINITY) : undefined
 }

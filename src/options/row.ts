@@ -1,68 +1,70 @@
-/** What a row of the registry says about its option. The rows themselves are in `rows/`. */
+/** The definition of an option (a "row" of the registry). The rows themselves are in `rows/`. */
 
 import type { Kind } from './kinds.js'
 
 /**
- * Who uses an option: the parent process, its core, preforkd's own kid, or the command. The core and the kid get exactly
- * the options that name them.
+ * A consumer of an option: the parent, its core, preforkd's own kid, or the CLI. The core and the
+ * kid receive exactly the options that list them.
  */
 export type Reader = 'parent' | 'core' | 'kid' | 'command'
 
-/** Other options that exclude this one, because one of them would have no effect. */
+/** Options that conflict with this one, because one of the two would have no effect. */
 export interface Exclusion {
   readonly options: readonly string[]
-  /** The reason, as the end of the error sentence. */
+  /** The reason, which ends the error message. */
   readonly why: string
 }
 
-/** One option. `npm run build` makes the comment that editors show for it. */
+/** The definition of one option. `npm run build` generates its doc comment for editors. */
 export interface Row {
   readonly kind: Kind<unknown, unknown>
-  /** The default, in the form that a user may give. */
+  /** The default, in a form that a user could pass. */
   readonly default?: unknown
-  /** The default for plain connections, which have no requests. */
+  /** The default for plain TCP, which has no requests. */
   readonly plainDefault?: unknown
-  /** The default for programs that listen by themselves (`app`). */
+  /** The default for programs that call listen() themselves (`app`). */
   readonly appDefault?: unknown
-  /** The default in words, if it depends on other things. */
+  /** A description of the default, if it is computed. */
   readonly usually?: string
-  /** One sentence. */
+  /** The option's help text, in one sentence. */
   readonly meaning: string
   readonly readers: readonly Reader[]
-  /** What makes a change take effect. Without this, a reload does, for new kids. */
+  /** What it takes for a change to apply. By default a reload is enough. */
   readonly change?: 'upgrade' | 'restart'
   readonly excludes?: readonly Exclusion[]
-  /** The same, but the other option comes first in the sentence. */
+  /** Like `excludes`, but the other option comes first in the error message. */
   readonly excludedBy?: readonly Exclusion[]
-  /** The options that this one needs, with one of these values, or with any. */
+  /** The options that this one requires, each with its allowed values or `any`. */
   readonly needs?: {
     readonly options: Readonly<Record<string, readonly string[] | 'any'>>
     readonly why: string
   }
-  /** What the parent makes at the path that is given. */
+  /** What the parent creates at the option's path. */
   readonly makes?: 'file' | 'socket'
-  /** Only for a server that serves: `--check` tries one without it, because another may have the same places. */
+  /**
+   * `--check` ignores this option, because its trial server must not interfere with a running one.
+   */
   readonly isForServing?: true
-  /** Another duration that must be longer. */
+  /** Another duration option that must be longer than this one. */
   readonly shorterThan?: { readonly option: string; readonly why: string }
 }
 
-/** The rows of one subject. */
+/** A group of option definitions, by name. */
 export type Rows = Readonly<Record<string, Row>>
 
-/** For options on connections that a handler module serves. */
+/** Excludes an option unless a handler module or an app serves the connections. */
 export const onlyOfHandlers: Exclusion = {
   options: ['program', 'kid', 'server'],
   why: 'it applies only to connections served by a handler module or an app',
 }
 
-/** For options of the accept round. A server that accepts by itself has none. */
+/** Excludes an accept-round option for `server`, which calls accept() itself. */
 export const notOfServers: Exclusion = {
   options: ['server'],
   why: 'the parent cannot see connections that a server accepts itself',
 }
 
-/** For options of Node.js. */
+/** Excludes an option unless the kids are Node.js processes. */
 export const onlyOfNode: readonly Exclusion[] = [
   {
     options: ['kid', 'server'],
@@ -70,25 +72,25 @@ export const onlyOfNode: readonly Exclusion[] = [
   },
 ]
 
-/** The given options, each checked. undefined if an option is off or was not given. */
+/** The validated options that were set. A value is undefined if the option is off or not set. */
 export type Values = Readonly<Partial<Record<string, unknown>>>
 
-/** How many kids there are. */
+/** The limits of the pool size. */
 export interface Pool {
-  /** Whether the pool has one size for ever: then the four numbers that follow are that size. */
+  /** Whether the pool has a fixed size. If so, the four numbers below all equal that size. */
   readonly fixed: boolean
   readonly startKids: number
-  /** 0 in a pool on demand. */
+  /** 0 in an on-demand pool. */
   readonly minSpare: number
   readonly maxSpare: number
   readonly maxKids: number
 }
 
-/** A rule for several options that does not fit in their rows. */
+/** A validation rule that spans several options. */
 export interface Rule {
   readonly options: readonly string[]
-  /** For the docs. */
+  /** The rule's description in the docs. */
   readonly rule: string
-  /** Returns the error sentence if the rule is broken. */
+  /** Returns the error message if the rule is violated. */
   broken(given: Values, pool: Pool): string | undefined
 }

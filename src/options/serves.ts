@@ -1,47 +1,47 @@
-/** What serves the connections, as one union, and what follows from its kind. Used wherever kinds of kids differ. */
+/** The union of the ways to serve connections, and the traits of each kind of kid. */
 
-/** What a handler module speaks. */
+/** The protocol of a handler module. */
 export type Protocol = 'tcp' | 'http' | 'scgi'
 
-/** What a module exports that speaks it, in words. */
+/** What a handler module exports for each protocol, for error messages. */
 export const whatIs: Readonly<Record<Protocol, string>> = {
   tcp: 'a connection handler',
   http: 'an HTTP app',
   scgi: 'an SCGI handler',
 }
 
-/** A line for the shell, or a program with its arguments. */
+/** A shell command line, or an array of a program and its arguments. */
 export type Command = string | readonly string[]
 
-/** What serves the connections of a server. This also decides what kind of kid it has. */
+/** What serves a server's connections. This also determines the kind of kid. */
 export type Serves =
-  /** A module that our own kid loads; an absolute path. */
+  /** A handler module that preforkd's own kid loads. The path is absolute. */
   | { readonly kind: 'handler'; readonly path: string; readonly protocol: Protocol }
-  /** A program of Node.js that listens by itself; an absolute path, and its arguments. */
+  /** A Node.js program that calls listen() itself, with its arguments. The path is absolute. */
   | { readonly kind: 'app'; readonly path: string; readonly args: readonly string[] }
-  /** A command that our own kid runs for each connection. */
+  /** A command that preforkd's own kid runs for each connection. */
   | { readonly kind: 'program'; readonly command: Command }
-  /** A command that is itself a kid and speaks the protocol. */
+  /** A command that is itself a kid and implements the protocol. */
   | { readonly kind: 'kid'; readonly command: Command }
-  /** A command that accepts by itself on the inherited listeners. */
+  /** A command that calls accept() itself on the inherited listeners. */
   | { readonly kind: 'server'; readonly command: Command }
 
-/** What preforkd's own kid serves connections with. */
+/** The kinds that run in preforkd's own kid. */
 export type OwnServes = Extract<Serves, { kind: 'handler' | 'app' | 'program' }>
 
-/** What the parent must know about a server's kids. */
+/** The properties of a server's kids that the parent depends on. */
 export function traitsOf({ kind }: Serves) {
   return {
-    /** The kid takes orders by the protocol. Otherwise it is only supervised. */
+    /** The kid takes orders through the protocol. Otherwise it is only supervised. */
     isCommanded: kind !== 'server',
-    /** The kid may keep idle connections without a slot, and ends some if it hears that others wait. */
+    /** The kid may keep idle connections without a slot, and closes some on `pressure`. */
     mayPark: kind !== 'program' && kind !== 'server',
-    /** What it does when it starts may have to be done by one process at a time, such as a migration of a database. */
+    /** The startup code may have to run in one process at a time, such as a database migration. */
     startsAlone: kind === 'app',
   }
 }
 
-/** Whether the kids are preforkd's own program, run by Node.js. */
+/** Whether the kids run preforkd's own kid runtime in Node.js. */
 export function isOwn(serves: Serves): serves is OwnServes {
   return serves.kind === 'handler' || serves.kind === 'app' || serves.kind === 'program'
 }

@@ -1,11 +1,11 @@
-/** Parses and writes sizes of memory such as `300MB` and `1GiB`. Used for options and flags. */
+/** Parses and formats memory sizes such as `300MB` and `1GiB`. */
 
 import { UsageError } from '../errors.js'
 
-/** The largest size, in bytes: 1 PB. No machine has that much, and a double holds it exactly. */
+/** 1 PB: more than any machine has, and exactly representable as a double. */
 export const MAX_SIZE = 1_000_000_000_000_000
 
-/** `M` alone is 1024 kB, as for systemd, Docker, PHP and pm2. */
+/** Single-letter units are binary (`M` is 1024 KiB), as in systemd, Docker, PHP and pm2. */
 const bytes: Readonly<Record<string, number>> = {
   ...{ B: 1, KB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 },
   ...{ KIB: 2 ** 10, MIB: 2 ** 20, GIB: 2 ** 30, TIB: 2 ** 40 },
@@ -17,7 +17,7 @@ const SIZE = /^(\d{1,16}(?:\.\d{1,6})?)\s*(B|[KMGT](?:i?B)?)$/i
 /** Describes a size in error messages. */
 export const sizeExpected = 'a size with a unit, such as 300MB or 1GiB'
 
-/** Parses a size with its unit. Returns bytes. `what` names it in the error. */
+/** Parses a size with its unit into bytes. `label` names the value in error messages. */
 export function parseSize(text: string, what = 'a size'): number {
   const match = SIZE.exec(text)
   if (match === null) {
@@ -32,7 +32,7 @@ export function parseSize(text: string, what = 'a size'): number {
   return size
 }
 
-/** Writes bytes as the shortest text that `parseSize` can read. */
+/** Formats bytes as the shortest string that `parseSize` accepts. */
 export function formatSize(size: number): string {
   for (const unit of ['TiB', 'TB', 'GiB', 'GB', 'MiB', 'MB', 'KiB', 'kB']) {
     const each = bytes[unit.toUpperCase()] as number

@@ -1,4 +1,4 @@
-/** Options of the accept round: how many connections kids get, how long each step may take, and what happens in overload. */
+/** Options of the accept round: slots, timeouts and overload behavior. */
 
 import { UsageError } from '../../errors.js'
 import {
@@ -12,7 +12,7 @@ import {
 } from '../kinds.js'
 import { notOfServers, type Rows } from '../row.js'
 
-/** The largest reply, in bytes. It fits every socket buffer. */
+/** The maximum size of `overloadReply`. It fits into any socket send buffer. */
 const MAX_REPLY = 4096
 
 const reply: Kind<string, string> = {
@@ -29,7 +29,10 @@ const reply: Kind<string, string> = {
   isVerbatim: true,
 }
 
-/** Decodes \r, \n, \t and \\ in a text, because line ends are hard to write in a shell or a service file. */
+/**
+ * Decodes the escapes `\r`, `\n`, `\t` and `\\`, because line breaks are hard to write in a shell
+ * or a unit file.
+ */
 export function decodeLineEnds(text: string): string {
   const ends: Readonly<Record<string, string>> = { r: '\r', n: '\n', t: '\t', '\\': '\\' }
   return text.replace(/\\([rnt\\])/g, (_, letter: string) => ends[letter] as string)
@@ -39,7 +42,7 @@ export const acceptingRows = {
   slots: {
     kind: integer(1, 10_000),
     default: 1,
-    // Such programs are written for one process that waits for many things at once.
+    // Such programs are written for a single process that handles many requests concurrently.
     appDefault: 100,
     meaning:
       'Maximum number of concurrent connections per kid. For app, it is a hard limit only if you set it.',
@@ -116,7 +119,7 @@ export const acceptingRows = {
   },
   acceptTimeout: {
     kind: duration,
-    // The value of the essay.
+    // As in the essay that describes the classic round.
     default: '1s',
     usually: '1s, but hangTimeout for blocked kids',
     meaning: 'A kid that does not answer an order within this time is killed.',
@@ -124,7 +127,7 @@ export const acceptingRows = {
   },
   readyTimeout: {
     kind: duration,
-    // pm2 has 3 s, and puma 60 s.
+    // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
     meaning:
       'A kid that does not start within this time is killed. For app, it is a limit only if you set it.',
@@ -139,7 +142,7 @@ export const acceptingRows = {
   },
   hangTimeout: {
     kind: durationOrOff,
-    // The value of gunicorn.
+    // Same as gunicorn.
     default: '30s',
     usually: '30s, but kids with one slot are only logged',
     meaning:
@@ -149,7 +152,7 @@ export const acceptingRows = {
   },
   stopTimeout: {
     kind: duration,
-    // The value of gunicorn and puma.
+    // Same as gunicorn and puma.
     default: '30s',
     meaning: 'Timeout for a graceful shutdown; after it, the remaining kids are killed.',
     readers: ['core', 'kid'],

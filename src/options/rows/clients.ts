@@ -1,4 +1,4 @@
-/** Options for the connections of a handler module: how long a client may take. */
+/** Options for client connections: timeouts, keep-alive and limits. */
 
 import { choice, durationOrOff, integer } from '../kinds.js'
 import { requestLimits } from '../request-limits.js'
@@ -18,7 +18,7 @@ export const clientRows = {
   firstByteTimeout: {
     kind: durationOrOff,
     default: '30s',
-    // In many protocols the server speaks first.
+    // In many protocols the server sends first.
     plainDefault: 'off',
     meaning: 'Close a connection if the client sends nothing for this long after connecting.',
     readers: ['kid'],
@@ -86,7 +86,7 @@ export const clientRows = {
   },
   skipGone: {
     kind: choice(['on', 'off']),
-    // nginx does the same (its status 499), and so does unicorn with check_client_connection.
+    // nginx does the same (status 499), and so does unicorn with check_client_connection.
     default: 'on',
     plainDefault: 'off',
     meaning:

@@ -1,4 +1,4 @@
-/** Options on how a reload proves its release. */
+/** Options for how a reload tests its release. */
 
 import { choice, durationOrOff } from '../kinds.js'
 import { hasClients, type ListenAddress } from '../listen-address.js'
@@ -21,7 +21,7 @@ export const deployRows = {
   },
 } satisfies Rows
 
-/** What decides whether a server can run a canary. */
+/** The settings that determine whether a server can run a canary. */
 interface Setup {
   readonly reloadStep?: unknown
   readonly listen?: readonly ListenAddress[]

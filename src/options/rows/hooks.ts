@@ -1,4 +1,4 @@
-/** Options that are functions. They are called when something happens, with the arguments of the event of the same name. */
+/** Callback options. Each receives the arguments of the event of the same name. */
 
 import { codeOnly } from '../kinds.js'
 import type { Rows } from '../row.js'
@@ -9,7 +9,7 @@ function hook<Told extends unknown[]>(meaning: string) {
   return { kind, meaning, readers: ['parent' as const] }
 }
 
-/** How a kid ended. */
+/** How a kid exited. */
 export interface Gone {
   kid: number
   pid: number | undefined
@@ -22,7 +22,7 @@ export interface Killed {
   kid: number
   reason: string
   detail: string
-  /** The functions in which it hangs, the innermost first; empty if that is not known. */
+  /** The stack of the blocked kid, innermost frame first; empty if it is unknown. */
   stack: readonly string[]
 }
 

@@ -1,4 +1,4 @@
-/** Options for the log of the server. */
+/** Options for the server's log. */
 
 import type { Logger } from 'pino'
 import { choice, codeOnly } from '../kinds.js'

@@ -1,12 +1,12 @@
-/** Options on how many kids there are, and how long each lives. */
+/** Options for the pool size, and for recycling and replacing kids. */
 
 import { durationOrOff, integer, integerOr, percentage } from '../kinds.js'
 import { type Exclusion, notOfServers, type Rows } from '../row.js'
 
-/** The defaults of a pool that grows. With two kids for each core, some may block. */
+/** The defaults of an elastic pool. Two kids per CPU leave headroom for some that block. */
 export const usualPool = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerCore: 2 } as const
 
-/** Fixed pools and servers that accept by themselves do not have these limits. */
+/** Excludes an elastic-pool option for fixed pools and for `server`. */
 function onlyOfElastic(name: string): readonly Exclusion[] {
   return [
     {

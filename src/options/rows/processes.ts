@@ -1,4 +1,4 @@
-/** Options for processes: their user, their environment, and their flags of Node.js. */
+/** Options for the kid processes: user, environment and Node.js flags. */
 
 import { UsageError } from '../../errors.js'
 import { account, choice, type Kind, partOf, path, refuse, text } from '../kinds.js'
@@ -20,7 +20,7 @@ const flags: Kind<readonly string[], readonly string[]> = {
   write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
 
-/** Permission bits to remove. Text is octal. */
+/** A umask. A string is read as octal. */
 const permissions: Kind<string | number, number> = {
   placeholder: 'MODE',
   read(given, called) {
@@ -36,10 +36,10 @@ const permissions: Kind<string | number, number> = {
 
 type Variables = Readonly<Record<string, string>>
 
-/** Variables that the parent sets for each kid, or reads itself. */
+/** Environment variables that the parent sets for each kid, or reads itself. */
 export const variablesOfParent = /^(PREFORKD_|LISTEN_(FDS|FDNAMES|PID)$)/
 
-/** Environment variables for kids. Those that the parent sets itself are refused. */
+/** Environment variables for kids. Reserved names are rejected. */
 const variables: Kind<Variables, Variables> = {
   placeholder: undefined,
   read(given, called) {

@@ -1,4 +1,4 @@
-/** Options on what serves the connections, and where they come from. */
+/** Options for what serves the connections, and where the server listens. */
 
 import { UsageError } from '../../errors.js'
 import { choice, command, integer, type Kind, module, refuse, show } from '../kinds.js'
@@ -10,13 +10,16 @@ import {
 } from '../listen-address.js'
 import type { Rows } from '../row.js'
 
-/** What a user may give as an address. A number is a port. */
+/** An address as a user may pass it. A number is a port. */
 type Place = string | number
 
-/** In place of an address: the program opens what it needs itself, as it does without preforkd. Then there are none here. */
+/**
+ * The `listen` keyword for a program that opens its own listeners, as it does without preforkd. The
+ * address list is then empty.
+ */
 export const ofProgram = 'program'
 
-/** A list of addresses. No address and no name may appear twice. */
+/** A list of addresses, without duplicate addresses or names. */
 const addresses: Kind<Place | readonly Place[], readonly Readonly<ListenAddress>[]> = {
   placeholder: 'ADDRESS',
   isList: true,
@@ -42,7 +45,7 @@ function isPlace(given: unknown): given is Place {
 
 function refuseTwice(listen: readonly ListenAddress[], called: string): void {
   const twice = (texts: readonly string[]) => texts.find((text, i) => texts.indexOf(text) !== i)
-  // The system chooses a port in place of 0.
+  // Port 0 may repeat, because the system picks a free port each time.
   const place = twice(listen.map(formatListenAddress).filter((each) => !/(^|:)0$/.test(each)))
   if (place !== undefined) {
     throw new UsageError(`${called} lists the address ${show(place)} twice`)
@@ -111,7 +114,7 @@ export const servingRows = {
   },
   backlog: {
     kind: integer(1, 65_535),
-    // The value of gunicorn.
+    // Same as gunicorn.
     default: 2048,
     meaning: 'Length of the listen queue; the kernel caps it at somaxconn.',
     readers: ['parent', 'core'],
