@@ -1,4 +1,7 @@
-/** The look at everything when a row is over: T1 to T9 of the matrix; whatever is wrong becomes a sentence. */
+/**
+ * Checks the invariants that must hold after every row of the fault matrix (T1 to T9), and
+ * describes each violation.
+ */
 
 import { type Sums, twice } from '../clients/ledger.js'
 import { isAtRest, leftOf, unreaped, wrongWithLastStatus } from '../harness/at-the-end.js'
@@ -10,13 +13,13 @@ import { activityOf } from './usage.js'
 export interface After {
   readonly wrong: string[]
   readonly clients: Sums
-  /** How many were served twice. */
+  /** The number of clients that were served twice. */
   readonly again: number
-  /** Milliseconds, but for counts. */
+  /** Measurements: durations in milliseconds, and counts. */
   readonly figures: Record<string, number>
 }
 
-/** Looks at everything, stops what runs, and looks again. */
+/** Checks the running servers, stops them, and checks what they left behind. */
 export async function lookAfter(bed: Bed): Promise<After> {
   const wrong: string[] = []
   const check = (good: boolean, sentence: string) => {
@@ -39,7 +42,8 @@ export async function lookAfter(bed: Bed): Promise<After> {
     if (server.runs && server.exit === undefined && !outOfService) {
       await attempt('I8', async () => largest('served again after', await backAfter(server)))
     }
-    // Who waits for nobody, for a kid that hangs for one, is dropped: the row has said all that it wanted of it.
+    // Drop clients that would wait forever, for example on a hung kid. The row has made its
+    // assertions about them.
     await server.dropClients()
     if (server.runs && server.exit === undefined) {
       await attempt('T7', async () => note('T7', await zombiesOf(server)))
@@ -81,7 +85,7 @@ export async function lookAfter(bed: Bed): Promise<After> {
   const again = twice(bed.begun().map(([id]) => id)).length
   check(again === 0, `T5: ${again} clients were served twice`)
   await attempt('T6', () => until(() => bed.clients.sums.open === 0, 'all clients to end'))
-  // A counter never explains that nobody listens, or that nothing comes at all.
+  // The server's counters can explain resets and early EOFs, but never refusals or timeouts.
   bed.clients.explain('counted by the server', ({ how }) => how === 'rst' || how === 'eof', lost)
   for (const { count, why } of bed.excuses) bed.clients.explain(why, () => true, count)
   const clients = bed.clients.sums
@@ -93,21 +97,29 @@ export async function lookAfter(bed: Bed): Promise<After> {
   return { wrong, clients, again, figures }
 }
 
-/** How long, in milliseconds, until a client is served. Those before it that are not must be accounted for like all others. */
+/**
+ * Measures the milliseconds until a client is served again. Clients that fail before that must be
+ * explained like any others.
+ */
 async function backAfter(server: Server): Promise<number> {
   const begun = performance.now()
-  // Of an overload its kids may not have said yet that it is over.
+  // After an overload, the kids may not have reported its end yet.
   await server.servesAgain(5_000)
   return performance.now() - begun
 }
 
-/** Only the library says who its kids are: others may be its children. */
+/**
+ * Finds unreaped kids. Only a library server reports its kids' pids; it may have other children
+ * too.
+ */
 function zombiesOf(server: Server): Promise<string[]> {
   const own = server.events('spawn').map(({ pid }) => pid)
   return unreaped(server.pid, own.length === 0 ? undefined : own, 2_000)
 }
 
-/** What is watched and not read, as the end of a pipe, turns the loop as fast as it can. */
+/**
+ * Throws if the idle parent busy-loops, as it would if it watched a pipe at EOF without reading it.
+ */
 async function idles({ pid }: Server): Promise<void> {
   for (let tries = 0; tries < 25; tries++) {
     const before = activityOf(pid)
@@ -118,7 +130,7 @@ async function idles({ pid }: Server): Promise<void> {
   throw new Error('the parent never sleeps, and nobody comes')
 }
 
-/** How many clients the server's counters, or its log, say have failed. */
+/** The number of failed clients according to the server's counters, or else its log. */
 function lostBy(server: Server): number {
   if (server.end === undefined) {
     return server.log.reduce(
@@ -130,7 +142,7 @@ function lostBy(server: Server): number {
   return lost + unanswered + shed + abandoned
 }
 
-/** Lines that no fault should bring about. */
+/** Finds stderr lines that indicate a bug in preforkd, which no fault may cause. */
 function defectsIn(stderr: string): string[] {
   return (
     stderr
@@ -140,7 +152,7 @@ function defectsIn(stderr: string): string[] {
           line,
         ),
       )
-      // A kid's handler may throw what it likes.
+      // Ignore kids' output, because handlers may throw anything.
       .filter((line) => !/"kid":/.test(line))
   )
 }

@@ -1,28 +1,34 @@
-/** A client of a row: it has an id, asks the handler for something, and knows what its end means. */
+/**
+ * A client for fault tests. It has an id, sends a command to the handler, and classifies how its
+ * connection ends.
+ */
 
 import type { Ledger } from '../clients/ledger.js'
 import { Client, type Outcome, type Place } from '../clients/tcp.js'
 
-/** In milliseconds: whoever waits for longer was forgotten, also on a busy machine. */
+/** Even on a busy machine, a client that waits this long has been forgotten. */
 const patience = 60_000
 
 export interface AskedOptions {
   readonly listener?: number
-  /** Milliseconds that it may take altogether. */
+  /** The total timeout in milliseconds. */
   readonly timeout?: number
-  /** Says nothing by itself. */
+  /** Do not send anything on connect. */
   readonly silent?: boolean
 }
 
-/** `eof`: an end without the whole answer; `dropped`: by the row itself. */
+/** `eof`: closed without a complete response. `dropped`: closed by the test itself. */
 export type AskedEnd = 'ok' | 'rst' | 'eof' | 'refused' | 'timeout' | 'dropped'
 
-/** The clients of a row. `begun` is as `Date.now()` has it, like the times of a log. */
+/**
+ * The ledger of a row's clients. `begun` is a `Date.now()` timestamp, comparable with those in the
+ * log.
+ */
 export type Clients = Ledger<{ readonly id: number; readonly begun: number }>
 
 export class Asked extends Client {
   readonly id: number
-  /** How it ended, once the ledger has that; never rejects. */
+  /** Resolves to the outcome once the ledger has recorded it. Never rejects. */
   readonly ended: Promise<AskedEnd>
   #dropped = false
 
@@ -39,12 +45,12 @@ export class Asked extends Client {
     })
   }
 
-  /** Lets a handler that was asked to `keep` the connection go on. */
+  /** Lets a handler that is running the `keep` command continue. */
   release(): void {
     this.socket.write('go\n')
   }
 
-  /** The pid that answered, once it has. */
+  /** Resolves to the pid of the kid that responded. */
   async servedBy(): Promise<number> {
     const { text, result } = await this.outcome
     if (!this.#isAnswer(text))
@@ -53,7 +59,7 @@ export class Asked extends Client {
   }
 
   override drop(reset = false): Promise<Outcome> {
-    // An end that has come already is the server's doing.
+    // If the connection has already ended, the server closed it, not the test.
     this.#dropped ||= !this.socket.destroyed && !this.socket.readableEnded
     // Node.js cannot reset a TLS socket.
     if (reset && !('encrypted' in this.socket)) this.socket.resetAndDestroy()

@@ -1,4 +1,7 @@
-/** What a row is run in: a directory, a seed, a ledger of who was served, the servers it starts, and the look at them when it is over. */
+/**
+ * The environment for one run of a fault row: a temporary directory, a seed, a ledger of clients,
+ * and the servers that the row starts.
+ */
 
 import assert from 'node:assert/strict'
 import { chmodSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,23 +17,26 @@ import { type Column, inColumn, usualPlace } from './columns.js'
 import { type Launch, Server } from './server.js'
 
 export class Bed {
-  /** All that is random in the row comes from it. */
+  /** The seed for all randomness in the row. */
   readonly seed: number
-  /** From 0 to below 1, the same again from the same seed. */
+  /** Seeded random numbers in [0, 1). */
   readonly random: () => number
-  /** Removed when the row is over. */
+  /** A temporary directory that is removed after the row. */
   readonly directory = realpathSync(mkdtempSync(join(tmpdir(), 'preforkd-fault-')))
   readonly servers: Server[] = []
   readonly clients: Clients = new Ledger()
-  /** What the row measured, in milliseconds, beside what the look at its end does. */
+  /**
+   * The row's own measurements, in addition to those of the invariant checks. Durations are in
+   * milliseconds.
+   */
   readonly figures: Record<string, number> = {}
-  /** How many clients may have failed beside those that counters explain, and why. */
+  /** Expected client failures that the server's counters do not explain, with the reasons. */
   readonly excuses: { count: number; why: string }[] = []
-  /** The handler notes there whom it begins to serve: lines of `ID PID`. */
+  /** The file to which the handler appends an `ID PID` line when it starts to serve a client. */
   readonly #notes = this.path('ledger')
   readonly #ends: (() => unknown)[] = []
   readonly #lastEnds: (() => unknown)[] = []
-  /** How long a row may take that can go on for ever. */
+  /** The duration of open-ended rows, such as the soak test. */
   readonly seconds: number
   readonly #column: Column
 
@@ -39,13 +45,13 @@ export class Bed {
     this.seconds = seconds
     this.#column = column
     this.random = randomFrom(seed)
-    // Kids may run as somebody else.
+    // Kids may run as a different user.
     chmodSync(this.directory, 0o755)
     writeFileSync(this.#notes, '')
     chmodSync(this.#notes, 0o666)
   }
 
-  /** Whom the handler has begun to serve, and in which kid. */
+  /** The clients that the handler has started to serve, each with the pid of its kid. */
   begun(): [id: number, pid: number][] {
     const lines = readFileSync(this.#notes, 'latin1').split('\n').filter(Boolean)
     return lines.map((line) => line.split(' ').map(Number) as [number, number])
@@ -55,17 +61,20 @@ export class Bed {
     return join(this.directory, name)
   }
 
-  /** Starts the library, with our handler unless the options say otherwise; settles once it serves. */
+  /**
+   * Starts a server through the library API, by default with the fault handler. Resolves once it is
+   * ready.
+   */
   async serve(options: PreforkerOptions = {}, launch: Omit<Launch, 'args'> = {}): Promise<Server> {
     return up(this.launch({ ...launch, options }))
   }
 
-  /** Starts the command; settles once it serves. */
+  /** Starts a server through the CLI. Resolves once it is ready. */
   async command(args: readonly string[], launch: Omit<Launch, 'options'> = {}): Promise<Server> {
     return up(this.launch({ ...launch, args }))
   }
 
-  /** Starts the library or the command, and waits for nothing. */
+  /** Starts a server through the library or the CLI, without waiting for it. */
   launch(launch: Launch): Server {
     const env = { FAULTS_LEDGER: this.#notes, ...launch.env }
     const whole =
@@ -77,7 +86,10 @@ export class Bed {
     return server
   }
 
-  /** A command that must end by itself with one of the codes, say why in one sentence, and leave nobody. */
+  /**
+   * Asserts that the CLI exits with one of the codes, prints a single error message, and leaves no
+   * process behind.
+   */
   async refused(
     args: readonly string[],
     codes: readonly number[],
@@ -87,37 +99,39 @@ export class Bed {
     const server = this.launch({ ...launch, args: ['--kids', '1', ...args], mayEnd: codes })
     assert.ok(codes.includes((await server.ended) as number), `${server.exit}: ${server.stderr}`)
     const said = server.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))
-    assert.equal(said.length, 1, `one sentence: ${server.stderr}`)
+    assert.equal(said.length, 1, `exactly one error message: ${server.stderr}`)
     assert.match(said[0] as string, sentence)
-    assert.deepEqual(this.left(), [], 'nobody is left')
+    assert.deepEqual(this.left(), [], 'no process is left behind')
   }
 
-  /** So many failed clients are as they should be, though no counter has them. */
+  /** Declares that `count` client failures are expected, although no counter records them. */
   excuse(count: number, why: string): void {
     this.excuses.push({ count, why })
   }
 
-  /** To be done when the row is over, whatever became of it: the last first. */
+  /**
+   * Registers a cleanup that runs after the row, even if it fails. Cleanups run in reverse order.
+   */
   finally(end: () => unknown): void {
     this.#ends.unshift(end)
   }
 
-  /** The same, but once nothing that the row started runs any more. */
+  /** Registers a cleanup that runs once all the row's processes have exited. */
   atLast(end: () => unknown): void {
     this.#lastEnds.unshift(end)
   }
 
-  /** A whole number from `least` to `most`. */
+  /** A seeded random integer from `min` to `max`, inclusive. */
   between(least: number, most: number): number {
     return least + Math.floor(this.random() * (most - least + 1))
   }
 
-  /** Whatever the row started and that runs still, whoever its parent is by now. */
+  /** The pids of the row's processes that are still running, including orphans. */
   left(): number[] {
     return this.servers.flatMap((server) => server.left())
   }
 
-  /** Undoes all that is left; after the look. */
+  /** Kills and removes everything that is left. Call it after the invariant checks. */
   async clear(): Promise<void> {
     for (const end of this.#ends) await end()
     for (const server of this.servers) {

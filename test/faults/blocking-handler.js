@@ -1,4 +1,5 @@
-// The blocking handler of the fault rows: hears `ID WHAT`, keeps a ledger of whom it served, answers `ID PID`.
+// The blocking handler for fault tests. It reads `ID COMMAND`, records the client in the ledger,
+// runs the command and responds with `ID PID`.
 
 import { appendFileSync } from 'node:fs'
 
@@ -13,7 +14,7 @@ export default function handle(connection) {
 }
 
 const deeds = {
-  /** Reads for as long as anything comes. */
+  /** Reads until EOF. */
   listen(connection) {
     while (connection.read().length > 0);
   },

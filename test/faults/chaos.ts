@@ -1,4 +1,4 @@
-/** What a long run does to a server: one of these at a time, drawn at random; most are faults of groups A and F. */
+/** The faults that the soak test injects at random, one at a time. Most are from groups A and F. */
 
 import { lookAt } from '../harness/processes.js'
 import type { Bed } from './bed.js'
@@ -6,14 +6,17 @@ import type { Server } from './server.js'
 
 type Fault = (server: Server, bed: Bed) => unknown
 
-/** To one of the parent's own kids as it has them now, never to a number that may be somebody else's. */
+/**
+ * Signals a process only if it is still a live child of the parent, because its pid may have been
+ * reused.
+ */
 function toOurs(server: Server, pid: number | undefined, name: NodeJS.Signals): void {
   const found = pid === undefined ? undefined : lookAt(pid)
   if (found?.parent !== server.pid || found.state === 'Z') return
   try {
     process.kill(pid as number, name)
   } catch {
-    // It has died just now.
+    // ESRCH: it has just exited.
   }
 }
 
@@ -30,7 +33,7 @@ const toParent =
     for (const name of names) server.signal(name)
   }
 
-/** Stops these until later, for so many milliseconds at most. */
+/** Sends SIGSTOP to these kids, and SIGCONT after a random time of at most `maxMs`. */
 function stop(server: Server, bed: Bed, pids: readonly number[], most: number): void {
   for (const pid of pids) toOurs(server, pid, 'SIGSTOP')
   const go = () => pids.forEach((pid) => void toOurs(server, pid, 'SIGCONT'))
@@ -38,12 +41,12 @@ function stop(server: Server, bed: Bed, pids: readonly number[], most: number): 
   bed.finally(go)
 }
 
-/** Signals the parent after so many milliseconds, if it is still there. */
+/** Signals the parent after a delay, if it is still running. */
 function later(server: Server, name: NodeJS.Signals, milliseconds: number): void {
   setTimeout(() => server.runs && server.signal(name), milliseconds)
 }
 
-/** Clients whose connection is the end of their kid, or of their slot. */
+/** A fault made of clients whose command kills their kid or occupies its slot. */
 const ask =
   (what: string, count = 1): Fault =>
   (server) => {
@@ -67,7 +70,7 @@ export const chaos: Readonly<Record<string, Fault>> = {
   },
   reload: toParent('SIGHUP'),
   'three reloads at once': toParent('SIGHUP', 'SIGHUP', 'SIGHUP'),
-  // Together, so that the pool is afterwards as large as it was.
+  // Send both, so that the pool size ends up unchanged.
   'one kid more, one less': toParent('SIGTTIN', 'SIGTTOU'),
   'parked and brought back': (server, bed) => {
     server.signal('SIGWINCH')

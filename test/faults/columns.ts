@@ -1,4 +1,7 @@
-/** The columns of the matrix: the kinds of server that each row harms, and what each does meanwhile. */
+/**
+ * The columns of the fault matrix: the server variants that each row runs against, such as TLS or a
+ * concurrent reload.
+ */
 
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
@@ -11,12 +14,12 @@ export const columns = ['plain', 'TLS', 'program', 'reload', 'upgrade'] as const
 
 export type Column = (typeof columns)[number]
 
-/** What a column needs of the machine. */
+/** The system requirements of each column. */
 export const needsOf: Partial<Record<Column, readonly Need[]>> = { TLS: ['openssl'] }
 
 const program = fileURLToPath(new URL('./program.js', import.meta.url))
 
-/** The same server as a column has it. */
+/** Adapts a server launch to a column. */
 export function inColumn(launch: Launch, column: Column, bed: Bed): Launch {
   switch (column) {
     case 'plain':
@@ -44,10 +47,13 @@ function withTls(launch: Launch, directory: string): Launch {
   return { ...launch, options: { ...options, listen, tlsCert: cert, tlsKey: key } }
 }
 
-/** A program serves what the handler would, and listens where it likes, unless the row says where. */
+/**
+ * Wraps the handler in a program that calls listen(). It chooses its own address unless the row
+ * sets one.
+ */
 function withProgram(launch: Launch): Launch {
   const { args, options } = launch
-  // Rows know what a busy kid is. Without a limit none ever is.
+  // Rows rely on kids becoming busy, which a program's kids do only with a slot limit.
   if (args !== undefined) {
     const placed = replaced(args, '--listen', (place) => [
       '--listen',
@@ -65,10 +71,10 @@ function withProgram(launch: Launch): Launch {
   return { ...launch, options: { slots: 1, ...others, ...own } as PreforkerOptions }
 }
 
-/** Where a server listens if its row does not say. */
+/** The listen address of a server unless its row sets one. */
 export const usualPlace = '127.0.0.1:0'
 
-/** The words of a command with others in place of a flag and its value. */
+/** Replaces a flag and its value in an argument list. */
 function replaced(
   args: readonly string[],
   flag: string,

@@ -1,11 +1,11 @@
-/** Real limits of the kernel for single processes: control groups of version 1, where root may make some. */
+/** Imposes real kernel limits on single processes with cgroups v1. Requires root. */
 
 import { accessSync, constants, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import type { Bed } from './bed.js'
 
 const root = '/sys/fs/cgroup'
 
-/** Whether groups of a controller can be made here. */
+/** Whether this process can create cgroups for a controller. */
 export function hasGroups(controller: 'memory' | 'pids'): boolean {
   try {
     accessSync(`${root}/${controller}/cgroup.procs`, constants.W_OK)
@@ -15,7 +15,10 @@ export function hasGroups(controller: 'memory' | 'pids'): boolean {
   }
 }
 
-/** Puts a process into a group of its own with a limit such as `pids.max=1`; gives what changes that limit. Removed after the row. */
+/**
+ * Moves a process into a new cgroup with a limit such as `pids.max=1`, and returns a function that
+ * changes the limit. The cgroup is removed after the row.
+ */
 export function limitGroup(
   bed: Bed,
   pid: number,

@@ -1,26 +1,38 @@
-/** Which death of a kid explains which failed client: each client against the log, not sums against sums. */
+/**
+ * Matches each failed client to a kid death in the log that explains it. This is stricter than
+ * comparing totals.
+ */
 
-/** A client that was not answered; times as `Date.now()` has them. */
+/** A client that got no response. Times are `Date.now()` timestamps. */
 export interface Failure {
   readonly id: number
   readonly begun: number
   readonly ended: number
   readonly how: string
-  /** The kid whose handler has noted the client in the ledger. */
+  /** The kid whose handler recorded the client in the ledger, if any. */
   readonly pid: number | undefined
 }
 
-/** A kid's death as the log has it: connections it had taken for certain, and perhaps. */
+/**
+ * A kid death from the log. `lost` counts the connections that the kid had certainly or possibly
+ * accepted.
+ */
 export interface Death {
   readonly at: number
   readonly pid: number
   readonly lost: number
 }
 
-/** How long, in milliseconds, the parent may be stopped before it notes a death, or run before a client hears of it. */
+/**
+ * How long after a client's failure the death may be logged, because the parent may be stopped for
+ * a while.
+ */
 const grace = 5_000
 
-/** The failures that no death explains: each death explains as many as it has cost, of clients that were there at the time. */
+/**
+ * Returns the failures that no death explains. A death explains at most `lost` clients, and only
+ * those that were connected at the time.
+ */
 export function unexplained(failures: readonly Failure[], deaths: readonly Death[]): Failure[] {
   const left = deaths.map((death) => ({ ...death })).sort((a, b) => a.at - b.at)
   const explain = (failure: Failure, pid: number | undefined) => {
@@ -34,7 +46,8 @@ export function unexplained(failures: readonly Failure[], deaths: readonly Death
     if (death !== undefined) death.lost--
     return death !== undefined
   }
-  // First those of whom it is known which kid had them; the others take what is left, whoever ended first.
+  // Match clients with a known kid first. The others take the remaining deaths, in the order in
+  // which they ended.
   const known = failures.filter(({ pid }) => pid !== undefined)
   const unknown = failures.filter(({ pid }) => pid === undefined)
   return [

@@ -1,4 +1,5 @@
-// The handler of the fault rows: hears `ID WHAT [ARGUMENT]`, keeps a ledger of whom it served, answers `ID PID`.
+// The handler for fault tests. It reads `ID COMMAND [ARGUMENT]`, records the client in the ledger,
+// runs the command and responds with `ID PID`.
 
 import { spawn } from 'node:child_process'
 import { appendFileSync, readFileSync } from 'node:fs'
@@ -16,16 +17,19 @@ export default function handle(socket, kid) {
 }
 
 const deeds = {
-  /** Says so, and then nothing for so many milliseconds. */
+  /** Holds the connection for the given milliseconds. */
   hold: (ms, socket) => {
     socket.write('')
     return new Promise((resolve) => setTimeout(resolve, Number(ms)))
   },
-  /** Until its client says more: a row that needs a busy kid cannot know how long its other steps take. */
+  /**
+   * Holds the connection until the client sends more, because a row that needs a busy kid cannot
+   * predict how long its other steps take.
+   */
   keep: (_, socket, more) => more || new Promise((resolve) => socket.once('data', resolve)),
-  /** Is not heard of again. */
+  /** Never responds. */
   never: () => new Promise(() => {}),
-  /** More than fits into any queue, to a client that may not read. */
+  /** Writes more than the socket buffers hold, to a client that may not be reading. */
   much: (bytes, socket) =>
     new Promise((resolve) => {
       socket.once('close', resolve)
@@ -35,14 +39,14 @@ const deeds = {
     for (;;);
   },
   abort: () => process.abort(),
-  /** Where nobody catches it. */
+  /** Throws an uncaught exception. */
   throw: () => {
     setImmediate(() => {
       throw new Error('as it was asked to')
     })
     return deeds.never()
   },
-  /** From now on it takes all that it can get of a core, in pieces of a millisecond. */
+  /** Uses as much CPU as it can from now on, in slices of one millisecond. */
   compute: () => {
     const end = performance.now() + 1
     while (performance.now() < end);
@@ -54,12 +58,12 @@ const deeds = {
     const kept = []
     for (;;) kept.push(new Array(100_000).fill(kept.length))
   },
-  /** Takes memory outside of the heap until the kernel has none for it. */
+  /** Allocates memory outside the V8 heap until the kernel's OOM killer strikes. */
   hog: () => {
     const kept = []
     for (;;) kept.push(Buffer.alloc(10_000_000, 1))
   },
-  /** Kills all other kids every 100 ms, for so many milliseconds. */
+  /** Kills all sibling kids every 100 ms, for the given milliseconds. */
   murder: async (ms) => {
     const end = performance.now() + Number(ms)
     while (performance.now() < end) {
@@ -70,7 +74,7 @@ const deeds = {
       await new Promise((resolve) => setTimeout(resolve, 100))
     }
   },
-  /** Leaves a process behind that has all it can get of ours. */
+  /** Leaves a child process behind that inherits the kid's stdio. */
   grandchild: (seconds) => {
     spawn('sleep', [seconds], { stdio: 'inherit' }).unref()
   },

@@ -1,4 +1,5 @@
-// Loaded before a server of the fault rows: the new parent of an upgrade waits here until the row is over, so the old one serves all the while.
+// A preload that holds the new parent of an upgrade until the row is over, so that the old parent
+// serves throughout.
 
 import { existsSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'

@@ -1,4 +1,7 @@
-/** Foreign kids: those that play scripts, as kid.pl does, and programs under test/fixtures/kids. The others of a server behave. */
+/**
+ * Options for foreign kids: scripted ones run by kid.pl, and programs in test/fixtures/kids. The
+ * server's other kids behave correctly.
+ */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,23 +10,32 @@ import type { PreforkerOptions } from 'preforkd'
 import { fixture } from '../harness/started.js'
 import type { Bed } from './bed.js'
 
-/** A handler that speaks HTTP. */
+/** The path of an HTTP handler. */
 export const web = fileURLToPath(new URL('./web.js', import.meta.url))
 
 const player = fileURLToPath(new URL('./kid.pl', import.meta.url))
 const behaves = [process.execPath, fixture('kids/behaves.js')]
 
-/** The first kid is the program, by its interpreter; it is told how others are to behave. */
+/**
+ * Runs a fixture as the first kid, with the given interpreter. It gets the command for well-behaved
+ * kids as its arguments.
+ */
 export function foreign(interpreter: string, name: string): PreforkerOptions {
   return { kid: [interpreter, fixture(`kids/${name}`), ...behaves] }
 }
 
-/** Kids that are a program of ours; those in BAD_KIDS, by default the first, misbehave. */
+/**
+ * Runs a Node.js fixture as the kids. Those listed in BAD_KIDS misbehave, by default only the
+ * first.
+ */
 export function hostile(name: string, env: Record<string, string> = {}): PreforkerOptions {
   return { kid: [process.execPath, fixture(`kids/${name}.js`)], env }
 }
 
-/** Kids that play scripts, from the first on: deeds of kid.pl between semicolons. Without a script a kid behaves. */
+/**
+ * Runs one script per kid, starting with kid 1. A script is a semicolon-separated list of kid.pl
+ * commands. Kids without one behave correctly.
+ */
 export function played(bed: Bed, scripts: readonly (string | undefined)[]): PreforkerOptions {
   const directory = bed.path('scripts')
   mkdirSync(directory)
@@ -34,7 +46,7 @@ export function played(bed: Bed, scripts: readonly (string | undefined)[]): Pref
   return { kid: ['perl', player, directory, ...behaves] }
 }
 
-/** Bytes, given as Latin-1, as the deeds `write` and `stderr` have them. */
+/** Hex-encodes a latin1 string, for the `write` and `stderr` commands of kid.pl. */
 export function hex(text: string): string {
   return Buffer.from(text, 'latin1').toString('hex')
 }

@@ -1,4 +1,4 @@
-/** Clients that connect again and again, for rows in which something happens under load. */
+/** Background load for rows that inject a fault under traffic: clients that reconnect in a loop. */
 
 import assert from 'node:assert/strict'
 import { pass, until } from '../harness/processes.js'
@@ -6,15 +6,21 @@ import type { AskedEnd } from './asked.js'
 import type { Server } from './server.js'
 
 export interface Load {
-  /** Settles once so many more were served. */
+  /** Resolves once this many more clients have been served. */
   serves(more: number): Promise<void>
-  /** Ends it once nobody is waiting any more; tells how many ended how. */
+  /** Stops the load, waits for the open connections, and returns the count of each outcome. */
   stop(): Promise<Record<AskedEnd, number>>
-  /** The same, and asserts that none has failed and that more than so many were served; tells how many. */
+  /**
+   * Stops the load, and asserts that no client failed and more than `moreThan` were served. Returns
+   * their number.
+   */
   servedAll(moreThan: number): Promise<number>
 }
 
-/** So many at a time, until stopped; each asks the handler for the same, and thinks for up to so many milliseconds. */
+/**
+ * Starts `count` client loops. Each sends `command`, and pauses for up to `maxThinkMs` between
+ * connections.
+ */
 export function load(server: Server, count: number, what = '', thinks = 0): Load {
   let over = false
   const ends: Record<AskedEnd, number> = {
@@ -29,7 +35,7 @@ export function load(server: Server, count: number, what = '', thinks = 0): Load
     while (!over && !server.isOver) {
       const end = await server.client(what).ended
       ends[end]++
-      // Where nobody listens any more this would spin.
+      // Avoid a busy loop while nothing is listening.
       if (end === 'refused') await pass(10)
       if (thinks > 0) await pass(Math.random() * thinks)
     }

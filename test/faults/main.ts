@@ -1,4 +1,7 @@
-/** `npm run faults`: runs the rows of the fault matrix in its columns, each so many times, and shows a table; exit code 1 when any failed. */
+/**
+ * `npm run faults`: runs the rows of the fault matrix in each column and prints a table. Exits with
+ * 1 if any failed.
+ */
 
 import { parseArgs } from 'node:util'
 import { type Column, columns } from './columns.js'
@@ -38,7 +41,7 @@ if (values.help) {
   process.exit(0)
 }
 
-/** Whether a number is among `1,5,20-30`. */
+/** Whether a number is in a list of ranges such as `1,5,20-30`. */
 function isAmong(wanted: string, number: number): boolean {
   return wanted.split(',').some((range) => {
     const [from = Number.NaN, to = from] = range.split('-').map(Number)
@@ -86,11 +89,11 @@ async function runRepeatedly({ row, column }: Cell): Promise<void> {
 }
 
 console.log(`seed ${seed}`)
-/** Runs cells, so many at the same time. */
+/** Runs the cells with the given concurrency. */
 async function runAll(cells: readonly Cell[], jobs: number): Promise<void> {
   const waiting = cells.values()
   const each = Array.from({ length: jobs }, async () => {
-    // All jobs take from the same cells.
+    // All jobs share one iterator, so each cell runs once.
     for (const cell of waiting) await runRepeatedly(cell)
   })
   await Promise.all(each)

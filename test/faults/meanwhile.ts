@@ -1,4 +1,7 @@
-/** What a server does while a row harms it, in some columns: it begins with the first client, and must have succeeded in the end. */
+/**
+ * The reload or upgrade that some columns run during a row's fault. It starts with the first
+ * client, and must eventually succeed.
+ */
 
 import type { Server } from './server.js'
 
@@ -9,7 +12,10 @@ export const changes = {
 
 export type Change = keyof typeof changes
 
-/** Settles when the change has ended that was begun. One that the fault has prevented is made again: nothing is in its way now. */
+/**
+ * Waits for the reload or upgrade to end. If the fault made it fail, retries it, which must now
+ * succeed.
+ */
 export async function complete(server: Server, change: Change): Promise<void> {
   const { signal, good, bad } = changes[change]
   const either = new RegExp(`${good.source}|${bad.source}`)

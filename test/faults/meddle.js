@@ -1,4 +1,4 @@
-// What any kid may do to the listener that it shares with all; done for handler.js.
+// Ways in which a kid can tamper with the shared listener. Used by handler.js.
 
 import { binding } from '../../.tap/src/system/binding.js'
 
@@ -7,7 +7,7 @@ const meddlings = {
   shut: (fd) => binding.shutdownRead(fd),
   backlog: (fd) => binding.listen(fd, 0),
   linger: (fd) => binding.setLinger(fd, 3600),
-  // From now on nobody is let in who does not speak first.
+  // From now on, a client is accepted only once it sends data.
   defer: (fd) => binding.setOption(fd, 'TCP_DEFER_ACCEPT', 3600),
   connect(fd) {
     const other = binding.socket(4)

@@ -1,4 +1,4 @@
-/** What rows need of the machine, and whether it has it. */
+/** The system requirements that rows can declare, and the checks for them. */
 
 import { spawnSync } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
@@ -18,7 +18,7 @@ const checks = {
   setpriv: () => findPeer('setpriv') !== undefined,
   'memory groups': () => hasGroups('memory'),
   'process groups': () => hasGroups('pids'),
-  /** Linux 6.16: sockets can refuse descriptors. */
+  /** Since Linux 6.16, sockets can refuse file descriptors (SO_PASSRIGHTS). */
   'guarded pipes': () => {
     const [major = 0, minor = 0] = release()
       .split('.')
@@ -27,7 +27,7 @@ const checks = {
   },
   openssl: () => findPeer('openssl') !== undefined,
   perl: () => findPeer('perl') !== undefined,
-  /** The kernel lets us say which pid comes next. */
+  /** The kernel lets us choose the next pid. */
   'next pid': () => writable('/proc/sys/kernel/ns_last_pid'),
 } satisfies Record<string, () => boolean>
 
@@ -35,7 +35,7 @@ export type Need = keyof typeof checks
 
 const known = new Map<Need, boolean>()
 
-/** What of it is missing, for a sentence; an empty list where nothing is. */
+/** Returns the requirements that this machine does not meet. */
 export function missing(needs: readonly Need[] = []): string[] {
   return needs.filter((need) => {
     if (!known.has(need)) known.set(need, checks[need]())
@@ -43,7 +43,7 @@ export function missing(needs: readonly Need[] = []): string[] {
   })
 }
 
-/** In some containers strace is there and may not trace. */
+/** In some containers strace is installed but ptrace is forbidden. */
 function traces(): boolean {
   return spawnSync('strace', ['-o', '/dev/null', 'true']).status === 0
 }

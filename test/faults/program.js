@@ -1,4 +1,5 @@
-// A program that listens by itself, and knows nothing of preforkd. Its arguments: a handler of the fault rows, and what that speaks.
+// A program that calls listen() and is unaware of preforkd. Its arguments are the path of a fault
+// handler and its protocol.
 
 import { createServer as createHttpServer } from 'node:http'
 import { createServer } from 'node:net'

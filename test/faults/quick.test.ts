@@ -1,4 +1,4 @@
-/** The rows of the fault matrix that take a moment each; `npm run faults` runs them all. */
+/** Runs the fast rows of the fault matrix. `npm run faults` runs all of them. */
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -11,12 +11,12 @@ import { runRow, seedOf, seedOfRun } from './run-row.js'
 
 const seed = seedOfRun()
 
-void test('the look after a row finds what is wrong', async (t) => {
+void test('fault matrix: the invariant checks report violations after a failing row', async (t) => {
   const row: BuiltRow = {
     number: 0,
     group: 'A',
-    fault: 'a row that is not survived',
-    inject: 'a handler that hangs up, and tells the ledger twice',
+    fault: 'a row that violates the invariants',
+    inject: 'a handler that closes without a response and records its client twice',
     async run(bed) {
       const path = bed.path('handler.mjs')
       writeFileSync(
@@ -39,11 +39,17 @@ void test('the look after a row finds what is wrong', async (t) => {
   t.match({ ...clients, again }, { sent: 1, answered: 0, unexplained: { eof: 1 }, again: 1 })
 })
 
-/** Rows that are run in every column: a kid dies, another changes the listener, and the parent has no descriptor left. */
+/**
+ * The rows that run in every column: a kid dies, a kid tampers with the listener, and the parent
+ * runs out of file descriptors.
+ */
 const everywhere = [2, 39, 46]
 
-// They wait for processes more than they compute. But `npm run mutants` must know which row runs.
-void test('rows', { jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1 }, async (t) => {
+// Rows mostly wait for processes, so run three at a time, unless `npm run mutants` needs to know
+// which row is running.
+void test('fault matrix: quick rows', {
+  jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1,
+}, async (t) => {
   for (const row of rows) {
     if (!('run' in row) || !row.quick) continue
     for (const column of everywhere.includes(row.number) ? columns : (['plain'] as const)) {
@@ -51,7 +57,7 @@ void test('rows', { jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1 }, async 
       void t.test(titleOf(row, column), { skip, buffered: true }, async (t) => {
         const own = seedOf(seed, row.number, 0)
         const { wrong, lastWords } = await runRow(row, own, column)
-        t.strictSame(wrong, [], `row ${row.number} is survived, SEED=${seed}`)
+        t.strictSame(wrong, [], `row ${row.number} passes, SEED=${seed}`)
         if (wrong.length > 0) t.comment(`seed of the row ${own}\n${lastWords}`)
       })
     }

@@ -1,12 +1,15 @@
-/** Connections of rows that say what they like, bytes and all: no id, no ledger, and nobody misses them. */
+/**
+ * Clients that send arbitrary bytes. They have no id and are not in the ledger, so their failures
+ * need no explanation.
+ */
 
 import type { Socket } from 'node:net'
 import { Client, connectTo, type Outcome, type Place } from '../clients/tcp.js'
 
-/** How long, in milliseconds, one may take altogether. */
+/** The total timeout of an exchange. */
 const patience = 10_000
 
-/** A connection that is open, or has failed to be; it reads nothing until it is told to. */
+/** Resolves to a socket once it has connected or failed. It does not read until the caller does. */
 export function rawClient(address: Place): Promise<Socket> {
   const socket = connectTo(address, { allowHalfOpen: true })
   socket.on('error', () => {})
@@ -16,7 +19,7 @@ export function rawClient(address: Place): Promise<Socket> {
   })
 }
 
-/** Says all of it, ends its half unless it is to stay open, and hears what comes until the end. */
+/** Sends the bytes, half-closes unless `half` is false, and collects the response until EOF. */
 export function exchange(
   address: Place,
   bytes: Buffer | string,
@@ -29,7 +32,7 @@ export function exchange(
   return outcome
 }
 
-/** Does it for each number below `count`, so many at a time. */
+/** Calls `body` for each index below `count`, with limited concurrency. */
 export async function inTurns(
   count: number,
   atOnce: number,

@@ -1,35 +1,35 @@
-/** Why columns make no sense for a row: reasons that several rows have. */
+/** Common reasons for skipping columns, shared by several rows. */
 
 import type { Without } from './row.js'
 
 export const foreignKids: Without = {
-  TLS: 'foreign kids speak no TLS',
+  TLS: 'foreign kids do not support TLS',
   program: 'its kids are foreign programs',
 }
 
-/** A reload would replace whom the row has harmed, or bring others who serve in its place. */
-export const sameKids: Without = { reload: 'its kids are to stay' }
+/** For rows that need their original kids: a reload would replace the harmed kids or add others. */
+export const sameKids: Without = { reload: 'the row needs its original kids' }
 
 export const ownChanges: Without = {
-  reload: 'it has reloads or upgrades of its own',
-  upgrade: 'it has reloads or upgrades of its own',
+  reload: 'the row does its own reloads or upgrades',
+  upgrade: 'the row does its own reloads or upgrades',
 }
 
 export const neverServes: Without = {
-  reload: 'it never serves',
-  upgrade: 'it never serves',
+  reload: 'the server never serves',
+  upgrade: 'the server never serves',
 }
 
-/** It ends before it makes a difference who would serve, and how. */
+/** For rows whose server exits before its variant makes any difference. */
 export const neverStarts: Without = {
-  TLS: 'it never starts',
-  program: 'it never starts',
+  TLS: 'the server never starts',
+  program: 'the server never starts',
   ...neverServes,
 }
 
 export const unheard: Without = {
-  reload: 'nobody reads its log, which says when that is over',
-  upgrade: 'nobody reads its log, which says when that is over',
+  reload: 'the test cannot read the log to see when that ends',
+  upgrade: 'the test cannot read the log to see when that ends',
 }
 
 export const ownTimeouts: Without = { program: 'a program sets its own timeouts' }

@@ -1,4 +1,7 @@
-/** Keeps the figures of a run in .results, for docs/performance.md: a JSON file a name. The last run of a name replaces the one before. */
+/**
+ * Saves the measurements of a run as JSON in .results, for docs/performance.md. Each run overwrites
+ * the previous file of its name.
+ */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism, release, type } from 'node:os'
@@ -8,13 +11,13 @@ const directory = new URL('../../.results/', import.meta.url)
 
 export interface Result {
   readonly name: 'faults' | 'exploration' | 'mutants'
-  /** What to type to measure it again. */
+  /** The command that repeats the measurement. */
   readonly command: string
-  /** Numbers, or short texts with their units, by what they are in plain words. */
+  /** Numbers, or short strings with units, keyed by a plain description. */
   readonly figures: Readonly<Record<string, number | string>>
 }
 
-/** Gives the path of the file. */
+/** Writes the result and returns the path of its file. */
 export function writeResult(result: Result): string {
   const path = fileURLToPath(new URL(`${result.name}.json`, directory))
   const at = new Date().toISOString()

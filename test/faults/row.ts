@@ -1,10 +1,10 @@
-/** What a row of the fault matrix is; all rows, and whoever runs them, are written against this. */
+/** The types for a row of the fault matrix: one fault, how to inject it, and what to assert. */
 
 import type { Bed } from './bed.js'
 import { type Column, needsOf } from './columns.js'
 import { missing, type Need } from './needs.js'
 
-/** The groups of the matrix, in its order. */
+/** The groups of the matrix, in order. */
 export const groups = {
   A: 'kid processes',
   B: 'lines of hostile kids',
@@ -18,52 +18,55 @@ export const groups = {
 export type Group = keyof typeof groups
 
 interface About {
-  /** Its number in the matrix. */
+  /** The row's number in the matrix. */
   readonly number: number
   readonly group: Group
-  /** What goes wrong; with the number it is the test's name. */
+  /** What goes wrong. Together with the number, this is the test's title. */
   readonly fault: string
-  /** How it is brought about, in a few words. */
+  /** How the fault is injected, in a few words. */
   readonly inject: string
-  /** What tells several rows of one number apart. */
+  /** Distinguishes rows that share a number. */
   readonly part?: string
 }
 
 export type Without = Readonly<Partial<Record<Column, string>>>
 
-/** A row that can be run. */
+/** A row that has an implementation. */
 export interface BuiltRow extends About {
-  /** What the machine must have; without it the row is skipped, and counted. */
+  /** System requirements. If one is missing, the row is counted as skipped. */
   readonly needs?: readonly Need[]
-  /** The columns that make no sense for it, and why. It runs in all others. */
+  /** The columns to skip, with the reasons. The row runs in all others. */
   readonly without?: Without
-  /** It is one of those that `npm run test:all` runs. */
+  /** Included in `npm run test:all`. */
   readonly quick?: true
-  /** It stops the parent itself: how long its loop then stands still is no figure of the product's. */
+  /** The row suspends the parent, so its event loop stalls must not be attributed to preforkd. */
   readonly halts?: true
-  /** It changes what all processes of the machine share: run when no other row does. */
+  /** The row changes machine-wide state, so no other row may run concurrently. */
   readonly alone?: true
-  /** Repeats at most, of a row that takes long. */
+  /** Caps the number of repeats for a slow row. */
   readonly repeats?: number
-  /** Starts a server, harms it and says what must be so; throws where it is not. What must be so after every row is seen to by the bed. */
+  /**
+   * Starts a server, injects the fault and makes the row's own assertions. The invariants common to
+   * all rows are checked afterwards.
+   */
   run(bed: Bed): Promise<void>
 }
 
-/** A row about what preforkd does not have. */
+/** A row about a feature that preforkd does not have. */
 export interface UnbuiltRow extends About {
-  /** Why there is nothing to run. */
+  /** Why the row has no implementation. */
   readonly notBuilt: string
 }
 
 export type Row = BuiltRow | UnbuiltRow
 
-/** What a row is called wherever it is shown. */
+/** The display title of a row in a column. */
 export function titleOf({ number, part, fault }: Row, column: Column = 'plain'): string {
   const words = [...(part === undefined ? [] : [part]), ...(column === 'plain' ? [] : [column])]
   return `row ${number}${words.length === 0 ? '' : ` (${words.join('; ')})`}: ${fault}`
 }
 
-/** Why a row is not run in a column here; undefined if it is. */
+/** Returns why a row is skipped in a column on this machine, or undefined if it runs. */
 export function whyNot(row: Row, column: Column): string | undefined {
   if ('notBuilt' in row) return `not built: ${row.notBuilt}`
   const lacks = missing([...(row.needs ?? []), ...(needsOf[column] ?? [])])

@@ -1,4 +1,6 @@
-/** All rows of the fault matrix that there are, in its order; a file of rows is named here or is not run. */
+/**
+ * All rows of the fault matrix, sorted by number. A file of rows runs only if it is listed here.
+ */
 
 import type { Row } from './row.js'
 import { acceptErrors } from './rows/accept-errors.js'

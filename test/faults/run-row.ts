@@ -1,4 +1,4 @@
-/** Runs one row once in one column: in a bed of its own, with a seed, and the look at everything afterwards. */
+/** Runs one row once in one column, in a fresh TestBed, and then checks the invariants. */
 
 import { type After, lookAfter } from './after.js'
 import { Bed } from './bed.js'
@@ -7,11 +7,11 @@ import type { BuiltRow } from './row.js'
 
 export interface Ran extends After {
   readonly seed: number
-  /** What the servers of a row that failed logged last. */
+  /** The last log lines of the row's servers, if the row failed. */
   readonly lastWords: string
 }
 
-/** Never rejects: what a row throws is the first of what is wrong. */
+/** Never rejects. An error that the row throws becomes the first violation. */
 export async function runRow(
   row: BuiltRow,
   seed: number,
@@ -32,12 +32,12 @@ export async function runRow(
   return { ...after, wrong, seed, lastWords }
 }
 
-/** A seed of its own for each repeat of each row, from that of the run. */
+/** Derives the seed for one repeat of one row from the seed of the run. */
 export function seedOf(run: number, row: number, repeat: number): number {
   return (run + row * 1_000 + repeat) % 2 ** 31
 }
 
-/** The seed of a run: SEED, or by the clock. */
+/** The seed of a run: SEED, or else the current time. */
 export function seedOfRun(): number {
   return process.env.SEED === undefined ? Date.now() % 2 ** 31 : Number(process.env.SEED)
 }

@@ -1,4 +1,5 @@
-// A server of the fault rows in a process of its own: a service with the options in argv[2], led and asked over Node's channel.
+// Runs a library server for fault tests, with the options in argv[2]. The test controls it over
+// Node's IPC channel.
 
 import { openSync, readdirSync, readlinkSync, readSync } from 'node:fs'
 import { createService } from '../../dist/service.js'
@@ -6,16 +7,16 @@ import { createService } from '../../dist/service.js'
 const { options, tell } = JSON.parse(process.argv[2])
 const events = ['spawn', 'idle', 'kill', 'gone', 'lost', 'shed', 'overload', 'stop', ...tell]
 
-/** How often the loop is looked at, in milliseconds. */
+/** The interval at which event loop stalls are measured. */
 const every = 5
 const stalls = { largest: 0, spawning: 0 }
-// Open from the beginning: a row may leave us no descriptor.
+// Open it now, because a row may exhaust our file descriptors later.
 const schedstat = openSync('/proc/thread-self/schedstat')
 const numbers = Buffer.alloc(200)
 let spawned = false
 let last = { at: performance.now(), queued: queued() }
 
-/** Milliseconds this thread has waited for a processor so far: no fault of ours. */
+/** The total milliseconds that this thread has waited for a CPU, which do not count as stalls. */
 function queued() {
   const length = readSync(schedstat, numbers, 0, numbers.length, 0)
   return Number(numbers.toString('latin1', 0, length).split(' ')[1]) / 1e6
@@ -32,9 +33,9 @@ const watch = setInterval(() => {
 
 const descriptors = () => readdirSync('/proc/self/fd')
 
-// The channel and all that Node.js opens late is open by now.
+// By now the IPC channel and everything that Node.js opens lazily are open.
 const opened = descriptors()
-// The new parent of an upgrade has no channel, and needs none.
+// The new parent of an upgrade has no IPC channel, and needs none.
 const isHeir = process.env.PREFORKD_BEQUEST !== undefined
 const service = await createService({ configure: () => options })
 const { server } = service
@@ -50,7 +51,7 @@ const deeds = {
   stop: (graceful) => service.stop({ graceful }),
   reload: (changes) => server.reload({ ...options, ...changes }),
   resize: (by) => server.resize(by),
-  /** Holds up the loop, as other work of an embedding program might. */
+  /** Blocks the event loop, as other code in an embedding program might. */
   hold: (ms) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
 }
 
@@ -63,10 +64,13 @@ process.on('message', async ({ number, deed, argument }) => {
 })
 const stopAlone = () => service.stop({ graceful: false }).catch(() => {})
 process.on('disconnect', stopAlone)
-// Whoever started us may have ended while we were loading.
+// The test process may have exited while we were loading.
 if (!process.connected && !isHeir) stopAlone()
 
-/** What is open that was not: the descriptors of last words are closed a moment after the end. */
+/**
+ * Lists leaked file descriptors. It waits a little, because the kids' output pipes close just after
+ * the stop.
+ */
 async function extra() {
   for (let i = 0; i < 200 && descriptors().length > opened.length; i++) {
     await new Promise((resolve) => setTimeout(resolve, 10))
@@ -79,7 +83,7 @@ function nameOf(fd) {
   try {
     return [`${fd} -> ${readlinkSync(`/proc/self/fd/${fd}`)}`]
   } catch {
-    // That was the directory's own.
+    // That fd belonged to readdirSync itself.
     return []
   }
 }
@@ -93,5 +97,5 @@ try {
 clearInterval(watch)
 const end = { status: server.status(), extra: await extra(), stalls }
 if (process.connected) process.send({ end })
-// With nothing left to do it ends by itself, or that is a defect.
+// The process must now exit by itself; if it does not, preforkd has leaked a handle.
 process.channel?.unref()

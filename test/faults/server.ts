@@ -1,4 +1,7 @@
-/** A server of a row in a process of its own: the library, or the command; started, watched, asked, and ended. */
+/**
+ * Starts, observes, controls and stops the server of a fault test. It runs in its own process,
+ * through the library or the CLI.
+ */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -15,32 +18,44 @@ import { type Change, changes, complete } from './meanwhile.js'
 const library = fileURLToPath(new URL('./server-process.js', import.meta.url))
 const heirWaits = new URL('./heir-waits.js', import.meta.url).href
 
-/** How a server is started. */
+/** How to start a server. */
 export interface Launch {
-  /** Options of the library; or else `args` of the command. */
+  /** Options for the library. Set `args` instead to use the CLI. */
   readonly options?: PreforkerOptions
   readonly args?: readonly string[]
-  /** What stands before `node` on the command line: strace, prlimit, setpriv. It must become the parent, not start it. */
+  /**
+   * A wrapper command such as strace, prlimit or setpriv. It must exec the parent instead of
+   * forking it.
+   */
   readonly prefix?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
-  /** Events to hear of beside the usual: 'order', 'done', 'round' come for each connection. */
+  /**
+   * Events to record in addition to the default ones. 'order', 'done' and 'round' fire for every
+   * connection.
+   */
   readonly tell?: readonly (keyof PreforkerEvents)[]
-  /** Exit codes, or signals, with which it may end by itself; without any it must live until the row is over. */
+  /**
+   * The exit codes or signals with which the server may exit by itself. By default it must survive
+   * the row.
+   */
   readonly mayEnd?: readonly (number | NodeJS.Signals)[]
-  /** Connections or orders are left that nobody will end. */
+  /** The row leaves connections or orders that will never finish. */
   readonly unfinished?: boolean
-  /** When the row is over nobody can be served. */
+  /** Skip the check that the server still serves clients after the row. */
   readonly outOfService?: boolean
-  /** Its clients speak TLS. */
+  /** Clients connect with TLS. */
   readonly secure?: boolean
-  /** Begins with the first client. */
+  /** A reload or upgrade that starts with the first client. */
   readonly meanwhile?: Change
-  /** The new parent of an upgrade waits for this file. */
+  /** The new parent of an upgrade waits until this file exists. */
   readonly gate?: string
 }
 
-/** How the loop of the parent was held up, in milliseconds: in turns without a spawn, and with one. */
+/**
+ * The parent's longest event loop stalls in milliseconds: `largest` in turns without a spawn, and
+ * `spawning` in turns with one.
+ */
 export interface Stalls {
   readonly largest: number
   readonly spawning: number
@@ -48,7 +63,7 @@ export interface Stalls {
 
 export type Status = ServerStatus & { readonly descriptors: number; readonly stalls: Stalls }
 
-/** What the library's process says last: `extra` are descriptors that were not open before it began. */
+/** The last message of a library server. `extra` lists the leaked file descriptors. */
 export interface End {
   readonly status: ServerStatus
   readonly extra: readonly string[]
@@ -59,19 +74,22 @@ export type Told<Name extends keyof PreforkerEvents> = {
   readonly at: number
 } & (PreforkerEvents[Name] extends [infer What] ? What : unknown)
 
-/** Milliseconds for standard error to end after its process, and for its messages to have come. */
+/** How long to wait after the process exits: for stderr to close, and for its IPC messages. */
 const hearFor = 500
 const tellFor = 10_000
 
 export class Server extends Started {
   readonly launch: Launch
-  /** The row is over: nobody should come any more. */
+  /** The row has ended, so background load must stop. */
   isOver = false
-  /** Settles when its first process has ended and was heard out, though an heir may live on. */
+  /**
+   * Resolves when the first process has exited and its output has been read. A new parent may still
+   * be running.
+   */
   override readonly ended: Promise<Exit>
   end: End | undefined
   readonly #ledger: Clients
-  /** Clients that have no end yet. */
+  /** Clients whose connections are still open. */
   readonly #open = new Set<Asked>()
   readonly #events: { event: string; at: number; told: object }[] = []
   readonly #asked = new Map<number, (answer: { value?: unknown; error?: string }) => void>()
@@ -96,38 +114,44 @@ export class Server extends Started {
       ? new Promise((resolve) => this.process.once('disconnect', resolve))
       : Promise.resolve()
     this.ended = once(this.process, 'exit').then(async () => {
-      // What it said last may still be on its way; who lives on and has standard error from it may never close it, but
-      // nobody else has its messages, so those are not given up so soon.
-      const heard = within(closed, 'its last words', hearFor)
-      const told = within(disconnected, 'its last messages', tellFor)
+      // Output may still be in flight. A surviving process can hold stderr open forever, so wait
+      // only briefly for it. No other process has the IPC channel, so wait longer for that.
+      const heard = within(closed, 'stderr to close', hearFor)
+      const told = within(disconnected, 'the IPC channel to close', tellFor)
       await Promise.allSettled([heard, told])
       return this.exit as Exit
     })
     this.ended.catch(() => {})
   }
 
-  /** Whether it is the library, which can be asked for its status. */
+  /** Whether this is a library server, which can report its status. */
   get isLibrary(): boolean {
     return this.launch.args === undefined
   }
 
-  /** The parent's pid: after an upgrade that of the last one that was ready. */
+  /** The parent's pid. After an upgrade, that of the last parent that became ready. */
   override get pid(): number {
     return Number(/pid (\d+)/.exec(this.lines(/^ready: /).at(-1) ?? '')?.[1] ?? super.pid)
   }
 
-  /** The pids of its kids now, as the system has them. */
+  /** The pids of the current kids, according to /proc. */
   override get kids(): number[] {
     return super.kids.filter((pid) => !isHeir(pid))
   }
 
-  /** Where it listens: asked for each client. */
+  /**
+   * The listen address. Every client calls this, so it also starts the concurrent reload or
+   * upgrade.
+   */
   override address(listener = 0): Place {
     this.#beginChange()
     return { ...super.address(listener), secure: this.launch.secure ?? false }
   }
 
-  /** A new connection: `what` the handler is to do with it (see handler.js), which by default is to answer. */
+  /**
+   * Opens a connection that sends `command` to the handler (see handler.js). Without a command the
+   * handler just responds.
+   */
   client(what = '', options: AskedOptions = {}): Asked {
     const client = new Asked(this.address(options.listener), this.#ledger, what, options)
     this.#open.add(client)
@@ -135,37 +159,42 @@ export class Server extends Started {
     return client
   }
 
-  /** Clients come one by one until one is served, for so many milliseconds at most. */
+  /** Sends clients one at a time until one is served, or the timeout expires. */
   servesAgain(limit: number): Promise<void> {
     return until(async () => (await this.client().ended) === 'ok', 'a client to be served', limit)
   }
 
-  /** The pid of the kid that holds a connection; settles once there is one. */
+  /** Waits until a kid holds a connection, and returns its pid. */
   async busyKid(): Promise<number> {
     const { kids } = await this.statusIs(({ states }) => states.busy === 1, 'a busy kid')
     return kids.find(({ held }) => held === 1)?.pid as number
   }
 
-  /** Asserts that the same kids are there as at the beginning, and hold nothing. */
+  /**
+   * Waits until no connection is open, and asserts that the original kids are all still running.
+   */
   async hasKept(kids: readonly number[]): Promise<void> {
-    const { counters } = await this.statusIs(({ counters }) => counters.held === 0, 'rest')
+    const { counters } = await this.statusIs(
+      ({ counters }) => counters.held === 0,
+      'no open connections',
+    )
     assert.deepEqual([counters.deaths, counters.kills, counters.lost], [0, {}, 0])
     assert.deepEqual(this.kids, kids)
   }
 
-  /** Drops the clients that have no end yet. */
+  /** Closes all clients that are still open. */
   async dropClients(): Promise<void> {
     for (const client of this.#open) await client.drop()
   }
 
-  /** What the library has told so far under a name. */
+  /** The events of this name that the library server has emitted so far. */
   events<Name extends keyof PreforkerEvents>(name: Name): Told<Name>[] {
     return this.#events
       .filter(({ event }) => event === name)
       .map(({ at, told }) => ({ at, ...told }) as unknown as Told<Name>)
   }
 
-  /** Settles once so many events of a name match; those of the past count. */
+  /** Waits until `count` events of this name match, including past ones, and returns the last. */
   async event<Name extends keyof PreforkerEvents>(
     name: Name,
     matches: (told: Told<Name>) => boolean = () => true,
@@ -177,12 +206,12 @@ export class Server extends Started {
     return found()[count - 1] as Told<Name>
   }
 
-  /** The scoreboard and the counters, of the library only. */
+  /** The server's status and counters. Library servers only. */
   status(): Promise<Status> {
     return this.ask('status') as Promise<Status>
   }
 
-  /** Settles once the status is as wanted; gives it. */
+  /** Polls until the status satisfies the predicate, and returns it. */
   async statusIs(wanted: (status: Status) => boolean, what: string): Promise<Status> {
     let status: Status | undefined
     const unwanted = async () => {
@@ -190,11 +219,11 @@ export class Server extends Started {
       return wanted(status) ? [] : [JSON.stringify(status)]
     }
     const [last] = await lasting(unwanted, 10_000)
-    if (last !== undefined) throw new Error(`waited in vain for ${what}: ${last}`)
+    if (last !== undefined) throw new Error(`timed out waiting for ${what}: ${last}`)
     return status as Status
   }
 
-  /** Has the library do something: see server-process.js. */
+  /** Sends a command to a library server: see server-process.js. */
   ask(
     deed: 'status' | 'stop' | 'reload' | 'resize' | 'hold',
     argument?: unknown,
@@ -215,7 +244,7 @@ export class Server extends Started {
     process.kill(this.pid, name)
   }
 
-  /** Whether its parent, or an heir, is there. */
+  /** Whether the current parent, original or upgraded, is running. */
   get runs(): boolean {
     return isAlive(this.pid)
   }
@@ -227,7 +256,7 @@ export class Server extends Started {
     this.signal(changes[meanwhile].signal)
   }
 
-  /** The row is over: settles when the server has also done what it does meanwhile. */
+  /** Called after the row: lets the concurrent reload or upgrade finish, and waits for it. */
   async completeChange(): Promise<void> {
     const { meanwhile, gate } = this.launch
     if (meanwhile === undefined) return
@@ -237,9 +266,10 @@ export class Server extends Started {
     if (meanwhile === 'upgrade') await within(this.ended, 'the old parent to end')
   }
 
-  /** Stops it, and waits until its process has ended. */
+  /** Stops the server and waits for its process to exit. */
   async stop(graceful = true): Promise<void> {
-    // The process may end before its answer is heard. After an upgrade the server is another one, which nobody can ask.
+    // The process may exit before it replies. After an upgrade there is no IPC channel, so use a
+    // signal.
     if (this.isLibrary && this.exit === undefined) void this.ask('stop', graceful).catch(() => {})
     else this.signal(graceful ? 'SIGTERM' : 'SIGINT')
     await within(this.ended, 'the server to end', 40_000)

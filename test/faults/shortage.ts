@@ -1,9 +1,12 @@
-/** Takes away what a process that runs has left of descriptors, by its real limit; and gives it back. */
+/** Makes a running process run out of file descriptors by lowering its RLIMIT_NOFILE. */
 
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** The process gets only `spare` further descriptors until what this gives is called. */
+/**
+ * Lets the process open only `spare` more file descriptors. Returns a function that restores the
+ * limit.
+ */
 export function limitDescriptors(pid: number, spare = 0): () => void {
   const open = new Set(readdirSync(`/proc/${pid}/fd`).map(Number))
   let free = 0

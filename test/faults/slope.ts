@@ -1,4 +1,7 @@
-/** Whether a figure that was sampled for a while grows: a line through it, and how far that line may be off. */
+/**
+ * Detects growth in a time series, such as a memory leak, by linear regression with a standard
+ * error.
+ */
 
 export interface Sample {
   /** In seconds. */
@@ -6,31 +9,32 @@ export interface Sample {
   readonly value: number
 }
 
-/** A line through samples. */
+/** A fitted regression line. */
 export interface Line {
-  /** How much the value grows in an hour. */
+  /** The growth per hour. */
   readonly perHour: number
-  /** The standard error of that. */
+  /** The standard error of `perHour`. */
   readonly error: number
 }
 
 export interface Slope extends Line {
-  /** Of the second half alone, in which a step of the first is over. */
+  /** The fit of the second half only, which a step in the first half does not affect. */
   readonly secondHalf: Line
-  /** It grows, and more than by chance. */
+  /** Whether the growth is statistically significant. */
   readonly grows: boolean
 }
 
-/** Into how many blocks samples are put together. */
+/** The number of blocks into which the samples are averaged. */
 const blocks = 24
-/** So many standard errors are no chance. */
+/** How many standard errors the slope must exceed: overall, and in each half. */
 const certain = 4
 const certainOfHalf = 2
 
 /**
- * The slope of a line by least squares through the means of blocks, since samples that follow each other are alike and
- * tell less than they are many. The blocks' own likeness to their neighbours widens the error (as for an AR(1)). A step,
- * as when a heap is given more room once, makes a slope as well; so both halves have to grow by themselves.
+ * Fits a least-squares line through block means, because consecutive samples are correlated and
+ * carry less information than their number suggests. The remaining correlation between blocks
+ * widens the error, as for an AR(1) process. A single step, such as one heap expansion, also
+ * produces a slope, so each half must grow on its own too.
  */
 export function slopeOf(samples: readonly Sample[]): Slope {
   const means = blockMeans(samples)
@@ -57,14 +61,13 @@ function fit(points: readonly Sample[]): Line {
   const rests = points.map((each) => each.value - value - slope * (each.at - at))
   const square = sum(rests.map((rest) => rest ** 2))
   const beside = sum(rests.slice(1).map((rest, i) => rest * (rests[i] as number)))
-  // Of a line that fits exactly nothing is left over.
+  // A perfect fit has no residuals.
   const likeness = square === 0 ? 0 : Math.min(0.9, Math.max(0, beside / square))
   const widened = Math.sqrt((1 + likeness) / (1 - likeness))
   const error = Math.sqrt(square / (points.length - 2) / spread) * widened
   return { perHour: slope * 3_600, error: error * 3_600 }
 }
 
-/** All of them added up. */
 export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0)
 }

@@ -1,6 +1,12 @@
-/** Spoils what was good: bytes changed, added, left out or said twice; for rows, and for tests of parsers. */
+/**
+ * Corrupts valid input by changing, inserting, removing or duplicating bytes. Used by fault rows
+ * and parser tests.
+ */
 
-/** Up to three changes, most of them by a byte that means something there. */
+/**
+ * Applies one to three random changes. New bytes mostly come from `specialBytes`, which matter to
+ * the parser.
+ */
 export function spoil(bytes: Buffer, telling: Buffer, random: () => number): Buffer {
   let spoilt = bytes
   for (let times = 1 + Math.floor(random() * 3); times > 0; times--)
@@ -8,7 +14,10 @@ export function spoil(bytes: Buffer, telling: Buffer, random: () => number): Buf
   return spoilt
 }
 
-/** One change; of the bytes that are put in, `share` are among those that mean something. */
+/**
+ * Applies one random change. A new byte comes from `specialBytes` with the probability
+ * `specialShare`.
+ */
 export function spoilOnce(
   bytes: Buffer,
   telling: Buffer,

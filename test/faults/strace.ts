@@ -1,30 +1,40 @@
-/** System calls that fail or take long because strace has them do so: in all processes of a server, or in one that runs. */
+/**
+ * Makes system calls fail or stall with strace's fault injection, in all processes of a server or
+ * in one running process.
+ */
 
 import { readFileSync } from 'node:fs'
 import { Started } from '../harness/started.js'
 import type { Bed } from './bed.js'
 
-/** Calls that strace has interfered with, as lines of its output. */
+/** The output of strace. */
 export interface Trace {
-  /** Those of a call, among them the injected ones alone or all. */
+  /** The lines that match `pattern`; by default those of injected errors and delays. */
   lines(pattern?: RegExp): string[]
 }
 
-/** The expressions for a tampering such as `accept4:error=EMFILE:when=1`. */
+/** The strace flags for an injection such as `accept4:error=EMFILE:when=1`. */
 function expressions(inject: string): string[] {
   const calls = inject.split(':')[0] ?? ''
   return ['-e', `trace=${calls}`, '-e', `inject=${inject}`, '-e', 'signal=none']
 }
 
-/** What to put before a server so that it and all its kids are tampered with from their beginning; each process counts its own calls. */
+/**
+ * Returns a command prefix that injects the fault into a server and all its kids from the start.
+ * Each process counts its own calls.
+ */
 export function tampered(bed: Bed, inject: string): { prefix: string[]; trace: Trace } {
   const out = bed.path(`strace-${bed.servers.length}`)
-  // Only with seccomp are the other calls as fast as ever; -D leaves the server the pid that was spawned.
+  // --seccomp-bpf keeps the other system calls fast, and -D lets the server keep the pid that was
+  // spawned.
   const prefix = ['strace', '-D', '-f', '--seccomp-bpf', '-qq', '-o', out, ...expressions(inject)]
   return { prefix, trace: traceIn(out) }
 }
 
-/** Tampers with one process that runs, until `stop`; the last row of a fault is often that it goes away. */
+/**
+ * Injects the fault into one running process until `stop`, so that a row can also test the
+ * recovery.
+ */
 export async function tamper(
   bed: Bed,
   pid: number,

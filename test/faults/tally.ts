@@ -1,11 +1,17 @@
-/** Counts what became of rows, and shows it: one line a row as it goes, a table by group at the end, figures for the page. */
+/**
+ * Collects the results of a fault matrix run, and formats them as a table by group and as
+ * measurements for the docs.
+ */
 
 import { type Column, columns } from './columns.js'
 import { groups, type Row } from './row.js'
 import type { Ran } from './run-row.js'
 import { sum } from './slope.js'
 
-/** What became of a row in a column: how often it was injected and survived, or why not at all. */
+/**
+ * The result of a row in a column: how often the fault was injected and survived, or why it was
+ * skipped.
+ */
 interface Cell {
   readonly row: Row
   readonly column: Column
@@ -16,7 +22,7 @@ interface Cell {
 
 export const tableHead = ['group', 'faults', ...columns, 'runs'] as const
 
-/** Figures that are no times. */
+/** The measurements that are counts, not durations. */
 const counts: ReadonlySet<string> = new Set([
   'false kills',
   'generations of 1000 HUPs',
@@ -25,9 +31,9 @@ const counts: ReadonlySet<string> = new Set([
 ])
 
 export class Tally {
-  /** What became of the clients of all rows. */
+  /** The client outcomes, summed over all rows. */
   readonly #connections: Record<string, number> = {}
-  /** Every value of a figure of the rows. */
+  /** All values of each measurement. */
   readonly #values = new Map<string, number[]>()
   readonly #cells: Cell[] = []
 
@@ -55,7 +61,7 @@ export class Tally {
       const name = `connections ${what}`
       this.#connections[name] = (this.#connections[name] ?? 0) + count
     }
-    // Elsewhere the times are those of a reload, or of TLS.
+    // In the other columns, durations include the cost of a reload or of TLS.
     if (column !== 'plain') return
     const isHeldUp = 'run' in row && (row.halts || row.needs?.includes('strace'))
     for (const [name, value] of Object.entries(figures)) {
@@ -69,8 +75,8 @@ export class Tally {
   }
 
   /**
-   * Faults, that is numbers of the matrix, by group: how many survived in each column, of how many. A number has survived when all its
-   * parts have, each time.
+   * For each group and column, how many faults (row numbers) were survived out of how many. A fault
+   * counts as survived only if all its parts passed every time.
    */
   table(): string[][] {
     const letters = [...Object.keys(groups), 'all']
@@ -88,7 +94,7 @@ export class Tally {
     return [[...tableHead], ...lines]
   }
 
-  /** Which rows were not run, by column and reason. */
+  /** The numbers of the skipped rows, by column and reason. */
   absent(): Record<string, string> {
     const rows = new Map<string, Set<number>>()
     for (const { row, column, skipped } of this.#cells) {
@@ -110,7 +116,7 @@ export class Tally {
     return [...table, ...(absent.length > 0 ? ['', 'not run:', ...absent] : [])].join('\n')
   }
 
-  /** All of it for docs/performance.md: see results.ts. */
+  /** All results as name-value pairs for docs/performance.md: see results.ts. */
   figures(): Record<string, number | string> {
     const figures: Record<string, number | string> = {}
     const [, ...lines] = this.table()

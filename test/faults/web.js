@@ -1,4 +1,4 @@
-// The handler of rows about HTTP: tells its pid; /much sends ten megabytes.
+// The handler for HTTP fault tests. It responds with its pid, or with 10 MB for /much.
 
 const much = Buffer.alloc(10_000_000, 'x')
 

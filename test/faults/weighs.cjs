@@ -1,9 +1,12 @@
-/** For kids: at SIGURG they collect their garbage, and note how many bytes are left, in a file with their pid in FAULTS_WEIGHTS. */
+/**
+ * A preload for kids. On SIGURG it collects garbage and writes the remaining heap size to a file
+ * named after its pid in FAULTS_WEIGHTS.
+ */
 
 const { renameSync, writeFileSync } = require('node:fs')
 
 process.on('SIGURG', () => {
-  // Buffers that the first collection finds are counted until the second.
+  // Collect twice, because buffers that the first collection finds are counted until the second.
   globalThis.gc()
   globalThis.gc()
   const { heapUsed, external } = process.memoryUsage()

@@ -1,6 +1,9 @@
-/** What hostile kids say: lines that are right, nearly right or nothing of the kind, drawn from a seed. */
+/**
+ * Generates seeded random output for hostile kids: valid protocol lines, almost valid ones, and
+ * noise.
+ */
 
-/** A random number from 0 to below 1. */
+/** Returns a random number in [0, 1). */
 export type Random = () => number
 
 export function between(random: Random, least: number, most: number): number {
@@ -11,7 +14,10 @@ export function oneOf<T>(random: Random, choices: readonly T[]): T {
   return choices[Math.floor(random() * choices.length)] as T
 }
 
-/** What stands in place of a number: stale, from the future, beyond doubles, in other words, or none. */
+/**
+ * Invalid replacements for a number: stale, too high, beyond the safe integers, in another
+ * notation, or missing.
+ */
 const odd: readonly ((right: number) => string)[] = [
   (right) => String(right - 1),
   (right) => String(right + 1),
@@ -30,7 +36,7 @@ const odd: readonly ((right: number) => string)[] = [
 const texts = ['GET /', '__proto__', '{"__proto__":{"held":-1}}', '\x1b[2J', '%s%n', '-', ' x', '']
 const codes = ['EAGAIN', 'EMFILE', 'ENFILE', 'EINVAL', 'EBADF', 'ECONNABORTED', 'E', 'eagain', '']
 
-/** `SEQ` is an order, `N` how many, `TEXT` anything. */
+/** Line templates. `SEQ` is a sequence number, `N` a count, and `TEXT` any text. */
 const forms = [
   ...['idle N', 'idle N next pings', 'accepted SEQ N', 'accepted SEQ 0', 'failed SEQ 0 CODE'],
   ...['done SEQ N', 'done 0 N', 'cut SEQ N', 'cut 0 N', 'skip SEQ N', 'park SEQ N', 'resume SEQ N'],
@@ -38,7 +44,10 @@ const forms = [
   ...['client SEQ TEXT', 'reported N', 'leaving TEXT', 'pong'],
 ]
 
-/** A line about this order; `wrong` is how often each number in it is. */
+/**
+ * Generates a line about order `seq`. Each number in it is invalid with the probability
+ * `errorRate`.
+ */
 export function line(random: Random, seq: number, wrong = 0.3): string {
   const number = (right: number) => (random() < wrong ? oneOf(random, odd)(right) : String(right))
   return oneOf(random, forms)
@@ -48,7 +57,7 @@ export function line(random: Random, seq: number, wrong = 0.3): string {
     .replace('CODE', () => oneOf(random, codes))
 }
 
-/** Bytes of any kind, as Latin-1; short ones are likelier. */
+/** Random bytes as a latin1 string. Short strings are more likely. */
 export function noise(random: Random): string {
   const any = Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).join('')
   const words = 'acceptdonidlefaileavingshutwrksumk 0123456789\n'

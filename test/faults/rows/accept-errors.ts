@@ -1,4 +1,4 @@
-/** Group D: accept fails in kids. */
+/** Group D: accept() fails in kids. */
 
 import assert from 'node:assert/strict'
 import { pass } from '../../harness/processes.js'
@@ -8,7 +8,7 @@ import type { Row } from '../row.js'
 import { limitDescriptors } from '../shortage.js'
 import { tamper, tampered } from '../strace.js'
 
-/** All that accept(2) says of one connection, or that nothing is the matter. */
+/** Errors of accept(2) that affect only one connection, or that just call for a retry. */
 const harmless = [
   'ECONNABORTED',
   'EPROTO',
@@ -24,10 +24,13 @@ const harmless = [
   'EINTR',
 ] as const
 
-/** How long a fault that lasts is looked at, in milliseconds. */
+/** How long a persistent fault is observed. */
 const lasting = 2_000
 
-/** Three times in each kid; each client is served all the same, and no kid pays for it. */
+/**
+ * Makes accept fail three times in each kid. All clients must still be served, and no kid may be
+ * killed.
+ */
 async function withstands(bed: Bed, error: string): Promise<void> {
   const { prefix, trace } = tampered(bed, `accept4:error=${error}:when=1..3`)
   const server = await bed.serve({ kids: 2 }, { prefix })
@@ -39,7 +42,10 @@ async function withstands(bed: Bed, error: string): Promise<void> {
   assert.equal(counters.deaths, 0)
 }
 
-/** In every kid for two seconds while a client waits: the parent does not spin, says so, and all is well when it is over. */
+/**
+ * Makes accept fail in every kid for two seconds while a client waits. The parent must log it once,
+ * must not spin, and must recover.
+ */
 async function waitsOut(bed: Bed, error: string, said: RegExp): Promise<void> {
   const server = await bed.serve({ kids: 2 })
   const tampering = await Promise.all(
@@ -55,11 +61,11 @@ async function waitsOut(bed: Bed, error: string, said: RegExp): Promise<void> {
     const { counters } = await server.status()
     assert.deepEqual(counters.kills, {})
     assert.equal(counters.deaths, 0)
-    // Each kid may be asked ten times in a second, and ten times before it was clear that it is no good; and another in
-    // place of one that strace has made late.
+    // Each kid may get ten orders per second, plus ten before the backoff peaks. Each order that
+    // strace makes late allows one more.
     const most = 2 * (10 * (took / 1_000) + 10) + counters.late
     assert.ok(calls <= most, `${calls} calls in ${took} ms, ${counters.late} answers late`)
-    assert.equal(server.lines(said).length, 1, 'it is said once')
+    assert.equal(server.lines(said).length, 1, 'logged exactly once')
   } finally {
     for (const trace of tampering) await trace.stop()
   }
@@ -73,7 +79,7 @@ export const acceptErrors: readonly Row[] = [
     number: 43,
     group: 'D',
     part: 'once',
-    fault: 'accept says EAGAIN: another was faster',
+    fault: 'accept fails with EAGAIN, as if another process had won the race',
     inject: 'strace: EAGAIN for the first three accepts of each kid',
     needs: ['strace'],
     quick: true,
@@ -83,8 +89,8 @@ export const acceptErrors: readonly Row[] = [
   {
     number: 43,
     group: 'D',
-    part: 'lasting',
-    fault: 'accept says EAGAIN: another was faster',
+    part: 'persistent',
+    fault: 'accept fails with EAGAIN, as if another process had won the race',
     inject: 'strace: EAGAIN for every accept of every kid, for 2 s',
     needs: ['strace'],
     without: sameKids,
@@ -95,7 +101,7 @@ export const acceptErrors: readonly Row[] = [
       number: 44,
       group: 'D',
       part: error,
-      fault: 'accept fails for the sake of one connection',
+      fault: 'accept fails because of a single connection',
       inject: `strace: ${error} for the first three accepts of each kid`,
       needs: ['strace'],
       without: sameKids,
@@ -106,7 +112,7 @@ export const acceptErrors: readonly Row[] = [
     number: 45,
     group: 'D',
     part: 'EMFILE, real',
-    fault: 'a kid has no descriptor left',
+    fault: 'a kid runs out of file descriptors',
     inject: 'prlimit --nofile on a live kid',
     needs: ['prlimit'],
     quick: true,
@@ -125,14 +131,14 @@ export const acceptErrors: readonly Row[] = [
     number: 45,
     group: 'D',
     part: 'EMFILE, injected',
-    fault: 'a kid has no descriptor left',
+    fault: 'a kid runs out of file descriptors',
     inject: 'strace: EMFILE for the third accept of each kid',
     needs: ['strace'],
     async run(bed) {
       const { prefix } = tampered(bed, 'accept4:error=EMFILE:when=3')
       const server = await bed.serve({ kids: 2 }, { prefix })
       for (let i = 0; i < 10; i++) assert.equal(await server.client().ended, 'ok')
-      assert.ok(server.events('gone').length >= 2, 'two kids at least are gone')
+      assert.ok(server.events('gone').length >= 2, 'at least two kids have exited')
       const { counters } = await server.status()
       assert.deepEqual(counters.kills, {})
       assert.equal(counters.lost + counters.unanswered, 0)
@@ -143,7 +149,7 @@ export const acceptErrors: readonly Row[] = [
       number: error === 'ENFILE' ? 45 : 47,
       group: 'D',
       part: error,
-      fault: 'the whole system is short of what accept needs',
+      fault: 'accept fails because the system is out of resources',
       inject: `strace: ${error} for every accept of every kid, for 2 s`,
       needs: ['strace'],
       without: sameKids,

@@ -1,4 +1,4 @@
-/** Group G: sockets that are handed in wrongly, and service managers that do not listen. */
+/** Group G: invalid socket activation, and service managers that cannot be notified. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -8,24 +8,24 @@ import type { Bed } from '../bed.js'
 import { neverStarts, ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'
 
-/** What LISTEN_FDS and the descriptors are, and what is said about it. */
+/** Invalid values of LISTEN_FDS or fd 3, and the expected error message. */
 const handedIn: [what: string, fds: string, redirections: string, sentence: RegExp][] = [
   ['none', '0', '', /no socket was passed in/],
-  ['fewer than none', '-1', '', /LISTEN_FDS/],
-  ['no number', 'abc', '', /LISTEN_FDS/],
-  ['a thousand million', '1000000000', '', /LISTEN_FDS/],
+  ['negative', '-1', '', /LISTEN_FDS/],
+  ['not a number', 'abc', '', /LISTEN_FDS/],
+  ['a billion', '1000000000', '', /LISTEN_FDS/],
   ['a file', '1', '3</etc/passwd', /descriptor 3|fd:?3|fd 3/i],
   ['a directory', '1', '3</', /descriptor 3|fd:?3|fd 3/i],
   ['not open', '1', '3<&-', /descriptor 3|fd:?3|fd 3/i],
 ]
 
-/** A command that listens on what it is handed in, and refuses that; `whose` is for which process that is. */
+/** Asserts that the CLI rejects this socket activation. `listenPid` is the value of LISTEN_PID. */
 function refuses(bed: Bed, fds: string, redirections: string, why: RegExp, whose = '$$') {
   const hand = `export LISTEN_PID=${whose} LISTEN_FDS=${fds}; exec "$@" ${redirections}`
   return bed.refused(['--listen', 'systemd'], [2, 4], why, { prefix: ['sh', '-c', hand, 'sh'] })
 }
 
-/** Receives what a service manager would, and prints it. */
+/** A fake service manager that prints the sd_notify messages it receives. */
 const manager = `
 import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -35,7 +35,7 @@ while True:
     print(s.recv(4096).decode().replace('\\n', ' '), flush=True)
 `
 
-/** A service manager on a path; what it has received grows. */
+/** Starts the fake service manager on a socket path. Messages accumulate in its stdout. */
 async function receive(bed: Bed, path: string): Promise<Started> {
   const receiver = new Started(['python3', '-c', manager, path])
   bed.finally(() => receiver.killAll())
@@ -43,12 +43,15 @@ async function receive(bed: Bed, path: string): Promise<Started> {
   return receiver
 }
 
-/** A server that is to tell `path` what it does, and none of whose kids is to know. */
+/** Starts a server with NOTIFY_SOCKET set to `path`, and checks that kids do not inherit it. */
 async function serveTelling(bed: Bed, path: string, env: Record<string, string> = {}) {
   const server = await bed.command(['--kids', '2'], { env: { NOTIFY_SOCKET: path, ...env } })
   for (const kid of server.kids) {
     const environment = readFileSync(`/proc/${kid}/environ`, 'latin1')
-    assert.ok(!/(^|\0)(NOTIFY_SOCKET|WATCHDOG_)/.test(environment), 'no kid knows')
+    assert.ok(
+      !/(^|\0)(NOTIFY_SOCKET|WATCHDOG_)/.test(environment),
+      'kids do not inherit NOTIFY_SOCKET or WATCHDOG_*',
+    )
   }
   for (let i = 0; i < 10; i++) assert.equal(await server.client().ended, 'ok')
   return server
@@ -58,7 +61,7 @@ export const activation: readonly Row[] = [
   {
     number: 76,
     group: 'G',
-    fault: 'what is handed in is no listener, or cannot be counted',
+    fault: 'socket activation passes a non-listener or an invalid count',
     inject: `LISTEN_FDS of ${handedIn.map(([what]) => what).join(', ')}`,
     without: neverStarts,
     async run(bed) {
@@ -68,8 +71,8 @@ export const activation: readonly Row[] = [
   {
     number: 76,
     group: 'G',
-    part: 'not for us',
-    fault: 'what is handed in is no listener, or cannot be counted',
+    part: 'wrong LISTEN_PID',
+    fault: 'socket activation passes a non-listener or an invalid count',
     inject: 'LISTEN_PID of another process',
     without: neverStarts,
     async run(bed) {
@@ -80,8 +83,8 @@ export const activation: readonly Row[] = [
     number: 77,
     group: 'G',
     part: 'absent',
-    fault: 'the service manager cannot be told',
-    inject: 'NOTIFY_SOCKET that is not there, and an abstract one that nobody has',
+    fault: 'the service manager cannot be notified',
+    inject: 'a NOTIFY_SOCKET path that does not exist, and an unbound abstract address',
     async run(bed) {
       await serveTelling(bed, bed.path('nowhere'))
       await serveTelling(bed, `@preforkd-nowhere-${bed.seed}`)
@@ -91,7 +94,7 @@ export const activation: readonly Row[] = [
     number: 77,
     group: 'G',
     part: 'stopped',
-    fault: 'the service manager cannot be told',
+    fault: 'the service manager cannot be notified',
     inject: 'a receiver that is stopped during 20 reloads',
     needs: ['python3'],
     without: ownChanges,
@@ -111,8 +114,9 @@ export const activation: readonly Row[] = [
       )
       const before = receiver.stdout
       receiver.signal('SIGCONT')
-      // While its queue is full nothing can be told, and nobody waits for it.
-      await until(() => receiver.stdout !== before, 'it to read again')
+      // While the receiver's queue is full, notifications are dropped instead of blocking the
+      // parent.
+      await until(() => receiver.stdout !== before, 'the receiver to read again')
       await server.stop()
       await receiver.prints('STOPPING=1')
     },
@@ -120,7 +124,7 @@ export const activation: readonly Row[] = [
   {
     number: 78,
     group: 'G',
-    fault: 'the loop of the parent is stuck: the watchdog must not be fed',
+    fault: "the parent's event loop is stuck, so the watchdog must not be fed",
     inject: 'WATCHDOG_USEC of 400 ms, SIGSTOP to the parent, and SIGCONT',
     halts: true,
     needs: ['python3'],
@@ -130,7 +134,7 @@ export const activation: readonly Row[] = [
       const fed = () => receiver.stdout.split('WATCHDOG=1').length - 1
       await until(() => fed() >= 2, 'the watchdog to be fed')
       await signal(server.pid, 'SIGSTOP')
-      // What was sent before has arrived by then.
+      // Let earlier notifications arrive.
       await pass(100)
       const before = fed()
       await pass(800)

@@ -1,4 +1,4 @@
-/** Group E: requests that are not, over SCGI and HTTP, against kids that live. */
+/** Group E: malformed SCGI and HTTP requests, sent to real kids. */
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
@@ -14,12 +14,15 @@ import type { Server } from '../server.js'
 import { spoil } from '../spoil.js'
 import { weighable, weightOf } from '../usage.js'
 
-/** How many spoilt requests a run tries. */
+/** The number of fuzzed requests in a run. */
 const spoilt = 5_000
-/** Bytes that each may leave in a kid, on average: compiled code still grows. */
+/**
+ * The average heap growth that a request may cause in a kid. It is not 0, because compiled code
+ * still grows.
+ */
 const mayStay = 500
 
-/** A server of two kids, whose clients do not speak our own words. */
+/** Starts a server with two kids that does not speak the fault handler's protocol. */
 async function serve(bed: Bed, options: PreforkerOptions): Promise<Server> {
   const usual = { kids: 2, slots: 4, logLevel: 'info', nodeArgs: weighable } as const
   return bed.serve(
@@ -31,11 +34,14 @@ async function serve(bed: Bed, options: PreforkerOptions): Promise<Server> {
 interface Spoiling {
   readonly good: readonly Buffer[]
   readonly telling: string
-  /** What every answer must begin with, if there is one. */
+  /** The pattern that every non-empty response must match. */
   readonly answer: RegExp
 }
 
-/** Thousands of spoilt requests: each ends in an answer or without, in time; kids live and do not grow. */
+/**
+ * Sends thousands of fuzzed requests. None may time out, and the kids must survive without leaking
+ * memory.
+ */
 async function manySpoilt(bed: Bed, server: Server, spoiling: Spoiling): Promise<void> {
   const { kids } = server
   const telling = Buffer.from(spoiling.telling, 'latin1')
@@ -44,7 +50,7 @@ async function manySpoilt(bed: Bed, server: Server, spoiling: Spoiling): Promise
     const bytes = spoil(good, telling, bed.random)
     const { text, result } = await exchange(server.address(), bytes)
     const shown = JSON.stringify(bytes.toString('latin1').slice(0, 500))
-    assert.notEqual(result, 'timeout', `nothing came of ${shown}`)
+    assert.notEqual(result, 'timeout', `timeout for ${shown}`)
     if (text !== '') assert.match(text, spoiling.answer, `the answer to ${shown}`)
   }
   const half = spoilt / 2
@@ -54,10 +60,10 @@ async function manySpoilt(bed: Bed, server: Server, spoiling: Spoiling): Promise
     const weights = await Promise.all(kids.map((kid) => weightOf(kid, bed.directory)))
     return weights.reduce((sum, weight) => sum + weight)
   }
-  // What the first ones cost once is not what each costs.
+  // Exclude the one-time costs of the first requests.
   const warm = await weightAfterHalf()
   const stays = Math.round(((await weightAfterHalf()) - warm) / half)
-  assert.ok(stays <= mayStay, `each has left ${stays} bytes in a kid`)
+  assert.ok(stays <= mayStay, `each request leaked ${stays} bytes in a kid`)
 }
 
 const scgi = { handler: fixture('handlers/speaks-scgi.js'), protocol: 'scgi' } as const
@@ -68,11 +74,11 @@ export const badHttpAndScgi: readonly Row[] = [
   {
     number: 60,
     group: 'E',
-    part: 'each by itself',
-    fault: 'SCGI requests that are not',
-    inject: `${badRequests.length} of them: no colon, lengths that lie, names twice`,
+    part: 'known cases',
+    fault: 'malformed SCGI requests',
+    inject: `${badRequests.length} requests: no colon, wrong lengths, duplicate names`,
     quick: true,
-    without: { ...sameKids, program: 'a program speaks no SCGI' },
+    without: { ...sameKids, program: 'programs do not support SCGI' },
     async run(bed) {
       const server = await serve(bed, scgi)
       const { kids } = server
@@ -90,10 +96,10 @@ export const badHttpAndScgi: readonly Row[] = [
   {
     number: 60,
     group: 'E',
-    part: 'spoilt at random',
-    fault: 'SCGI requests that are not',
-    inject: `${spoilt} good and bad ones with bytes changed, added, left out and doubled`,
-    without: { ...sameKids, program: 'a program speaks no SCGI' },
+    part: 'fuzzed',
+    fault: 'malformed SCGI requests',
+    inject: `${spoilt} valid and invalid requests with bytes changed, inserted, removed and duplicated`,
+    without: { ...sameKids, program: 'programs do not support SCGI' },
     async run(bed) {
       const server = await serve(bed, { ...scgi, headersTimeout: '5s' })
       const good = [request('', { REQUEST_URI: '/pid' }), request('body', { REQUEST_URI: '/hash' })]
@@ -107,9 +113,9 @@ export const badHttpAndScgi: readonly Row[] = [
   {
     number: 61,
     group: 'E',
-    part: 'each by itself',
-    fault: 'HTTP requests that smuggle, or are not',
-    inject: `${Object.keys(malformed).length} of them: two lengths, bare line feeds, endless chunks and headers`,
+    part: 'known cases',
+    fault: 'malformed HTTP requests and request smuggling',
+    inject: `${Object.keys(malformed).length} requests: two lengths, bare line feeds, endless chunks and headers`,
     quick: true,
     without: sameKids,
     async run(bed) {
@@ -119,8 +125,8 @@ export const badHttpAndScgi: readonly Row[] = [
         const { text, result } = await exchange(server.address(), bytes, { half: false })
         assert.notEqual(result, 'timeout', `${name}: the connection is closed`)
         const statuses = [...text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, code]) => Number(code))
-        // What is still being sent when the refusal comes may turn it into a reset.
-        // Over TLS, Node.js itself says nothing in its place.
+        // Data that is still in flight when the server closes can turn the error response into an
+        // RST. Over TLS, Node.js itself sends no error response.
         if ((result === 'reset' || server.launch.secure) && statuses.length === 0) continue
         assert.deepEqual(statuses, status === 0 ? [] : [status], name)
       }
@@ -131,9 +137,9 @@ export const badHttpAndScgi: readonly Row[] = [
   {
     number: 61,
     group: 'E',
-    part: 'spoilt at random',
-    fault: 'HTTP requests that smuggle, or are not',
-    inject: `${spoilt} good and bad ones with bytes changed, added, left out and doubled`,
+    part: 'fuzzed',
+    fault: 'malformed HTTP requests and request smuggling',
+    inject: `${spoilt} valid and invalid requests with bytes changed, inserted, removed and duplicated`,
     without: { ...sameKids, ...ownTimeouts },
     async run(bed) {
       const server = await serve(bed, { ...http, headersTimeout: '5s', requestTimeout: '5s' })

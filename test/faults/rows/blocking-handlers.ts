@@ -1,4 +1,7 @@
-/** Group E: clients and handlers that misbehave where the handler blocks. Each harms one connection, and the kid goes on. */
+/**
+ * Group E: misbehaving clients and handlers in blocking mode. Each fault affects one connection,
+ * and the kid survives.
+ */
 
 import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
@@ -12,18 +15,18 @@ const handler = fileURLToPath(new URL('../blocking-handler.js', import.meta.url)
 interface Fault {
   readonly part: string
   readonly inject: string
-  /** What the client asks of the handler. */
+  /** The command that the client sends to the handler. */
   readonly asks: string
-  /** What the client does then. */
+  /** What the client does next. */
   readonly does?: (client: Asked, server: Server) => unknown
-  /** How the log calls it; without it, the client is served. */
+  /** The expected log line. If absent, the client must be served. */
   readonly log?: RegExp
 }
 
 const faults: readonly Fault[] = [
   {
-    part: 'a client closes while it is read from',
-    inject: 'an end after 4 of 20 bytes',
+    part: 'a client closes during a read',
+    inject: 'EOF after 4 of 20 bytes',
     asks: 'exactly',
     does: (client) => {
       client.say('half')
@@ -32,13 +35,13 @@ const faults: readonly Fault[] = [
     log: /closed its side after 4 of 20 bytes/,
   },
   {
-    part: 'a client ends its side and waits for its answer',
+    part: 'a client half-closes and waits for the response',
     inject: 'a half-close',
     asks: 'listen',
     does: (client) => client.socket.end(),
   },
   {
-    part: 'a client resets while it is written to',
+    part: 'a client resets during a write',
     inject: 'a reset after the first bytes of a gigabyte',
     asks: 'flood',
     does: async (client) => {
@@ -60,15 +63,15 @@ const faults: readonly Fault[] = [
     },
   },
   {
-    part: 'a client is silent, and the handler reads for ever',
+    part: 'a client sends nothing while the handler reads',
     inject: 'a timeout of 200 ms',
     asks: 'silent',
     log: /nothing for 200 ms/,
   },
   { part: 'the handler throws', inject: 'an error', asks: 'throw', log: /^the handler failed/ },
   {
-    part: 'the handler uses a connection after its end',
-    inject: 'a write to the one before',
+    part: 'the handler uses a closed connection',
+    inject: 'a write to the previous connection',
     asks: 'stale',
     log: /^the handler failed/,
   },
@@ -78,13 +81,13 @@ export const blockingHandlers: readonly Row[] = faults.map(
   ({ part, inject, asks, does, log }): BuiltRow => ({
     number: 117,
     group: 'E',
-    fault: 'something goes wrong while a handler blocks',
+    fault: 'a connection fails in a blocking handler',
     part,
     inject,
     without: {
       ...sameKids,
       TLS: 'TLS in Node.js needs the event loop',
-      program: 'programs of Node.js do not block so',
+      program: 'Node.js programs do not use blocking mode',
     },
     async run(bed) {
       const server = await bed.serve({ handler, blocking: 'on', kids: 1, logLevel: 'debug' })
@@ -95,7 +98,7 @@ export const blockingHandlers: readonly Row[] = faults.map(
       if (log === undefined) assert.equal(end, 'ok')
       else {
         assert.notEqual(end, 'ok')
-        bed.excuse(1, 'it is at fault, or its handler is')
+        bed.excuse(1, 'the client or its handler is at fault')
         await server.logged(log)
       }
       assert.equal(await server.client().ended, 'ok')

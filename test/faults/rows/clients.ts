@@ -1,4 +1,4 @@
-/** Group E: clients that go away, are slow, or keep what they have. */
+/** Group E: clients that disconnect, are slow, or hold on to their connections. */
 
 import assert from 'node:assert/strict'
 import type { Socket } from 'node:net'
@@ -13,11 +13,13 @@ import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 import { cpuOf, memoryOf } from '../usage.js'
 
-/** A server that speaks HTTP is not asked in our own words when the row is over; each row does that itself. */
+/**
+ * An HTTP server cannot answer the fault client's final check, so these rows check it themselves.
+ */
 const overHttp = { outOfService: true } as const
 const request = (path = '/') => `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`
 
-/** How long, in milliseconds, until a client is answered by a kid. */
+/** Makes a request and returns its latency in milliseconds. */
 async function served(address: SocketAddress): Promise<number> {
   const { status, failed, text, askedAt, endedAt } = await ask(address, { path: '/' })
   assert.match(failed ?? `${status} ${text}`, /^200 .*pid \d+$/)
@@ -30,11 +32,14 @@ async function http(bed: Bed, options: PreforkerOptions): Promise<Server> {
 
 const each = 250
 const total = 10_000
-/** KiB that 5,000 connections may add, for what is not collected yet: fewer than if each left its socket behind. */
+/**
+ * The KiB of uncollected garbage that 5,000 connections may add. Leaking their sockets would add
+ * more.
+ */
 const kidMayGrow = 20_000
 const parentMayGrow = 8_000
 
-/** Ten thousand clients, so many at a time in the queue of a kid that is busy, all gone before it accepts. */
+/** Queues 10,000 clients in batches behind a busy kid. All disconnect before it accepts them. */
 async function manyThatGo(bed: Bed, go: (socket: Socket) => void): Promise<void> {
   const server = await bed.serve({ kids: 1, logLevel: 'info' })
   const [kid = 0] = server.kids
@@ -44,7 +49,7 @@ async function manyThatGo(bed: Bed, go: (socket: Socket) => void): Promise<void>
     await inTurns(each, 50, async () => go(await rawClient(server.address())))
     busy.release()
     assert.equal(await busy.ended, 'ok')
-    // What the first ones cost once is not what each costs.
+    // Take the baseline halfway, to exclude the one-time costs of the first connections.
     if (done + each !== total / 2) continue
     await server.statusIs(({ counters }) => counters.held === 0, 'rest')
     const descriptors = descriptorsOf(kid).length
@@ -52,7 +57,7 @@ async function manyThatGo(bed: Bed, go: (socket: Socket) => void): Promise<void>
   }
   assert.equal(await server.client().servedBy(), kid, 'the same kid serves')
   const { counters } = await server.statusIs(({ counters }) => counters.held === 0, 'rest')
-  // Beside them one for each queue, and one to look.
+  // Plus one client per batch to keep the kid busy, and one for the final check.
   assert.equal(counters.accepted, total + total / each + 1)
   assert.equal(counters.deaths, 0)
   await until(() => descriptorsOf(kid).length <= begin.descriptors, 'descriptors to be closed')
@@ -70,7 +75,7 @@ export const clients: readonly Row[] = [
     number: 52,
     group: 'E',
     fault: 'clients reset their connections before they are accepted',
-    inject: '10,000 with SO_LINGER 0, in the queue of a busy kid',
+    inject: '10,000 with SO_LINGER 0, in the backlog behind a busy kid',
     repeats: 5,
     without: { ...sameKids, TLS: 'Node.js cannot reset a TLS socket' },
     run: (bed) => manyThatGo(bed, (socket) => socket.resetAndDestroy()),
@@ -78,8 +83,8 @@ export const clients: readonly Row[] = [
   {
     number: 53,
     group: 'E',
-    fault: 'clients connect and close at once',
-    inject: '10,000 of them, as a port scan',
+    fault: 'clients connect and close immediately',
+    inject: '10,000 of them, like a port scan',
     repeats: 5,
     without: sameKids,
     run: (bed) => manyThatGo(bed, (socket) => socket.destroy()),
@@ -87,7 +92,7 @@ export const clients: readonly Row[] = [
   {
     number: 54,
     group: 'E',
-    fault: 'clients send a byte now and then',
+    fault: 'slow clients trickle their requests (slowloris)',
     inject: 'twice as many as there are slots, over HTTP, a byte every 200 ms',
     repeats: 5,
     without: ownTimeouts,
@@ -111,13 +116,13 @@ export const clients: readonly Row[] = [
       )
       const before = cpuOf(server.pid)
       const begun = performance.now()
-      // Behind the eight that wait in the queue, which get their second, too.
+      // This client queues behind eight slow ones, which each get their one-second timeout too.
       const took = await served(server.address())
-      // The system counts in steps of 10 ms.
+      // Measure for at least a second, because CPU time has a resolution of 10 ms.
       await pass(Math.max(0, 1_000 - took))
       const share = (cpuOf(server.pid) - before) / (performance.now() - begun)
       assert.ok(took < 2 * 1_000 + 1_500, `a good client was served after ${took.toFixed()} ms`)
-      assert.ok(share < 0.2, `the parent took ${(share * 100).toFixed(1)} % of a processor`)
+      assert.ok(share < 0.2, `the parent used ${(share * 100).toFixed(1)} % of a CPU`)
       bed.figures['a good client behind slow ones'] = took
       assert.equal((await server.status()).counters.deaths, 0)
       end()
@@ -126,7 +131,7 @@ export const clients: readonly Row[] = [
   {
     number: 55,
     group: 'E',
-    fault: 'clients keep their connections alive and do nothing',
+    fault: 'clients hold idle keep-alive connections',
     inject: 'one more than there are kids, over HTTP, with keepAliveTimeout of a minute',
     quick: true,
     without: ownTimeouts,
@@ -154,8 +159,8 @@ export const clients: readonly Row[] = [
     number: 56,
     group: 'E',
     part: 'over HTTP',
-    fault: 'a client does not read its answer',
-    inject: '10 MB, none of which it takes',
+    fault: 'a client does not read its response',
+    inject: 'a 10 MB response that is never read',
     without: ownTimeouts,
     async run(bed) {
       const server = await http(bed, { kids: 1, sendTimeout: 500 })
@@ -172,9 +177,9 @@ export const clients: readonly Row[] = [
   {
     number: 56,
     group: 'E',
-    part: 'over plain TCP, where only connectionTimeout is there',
-    fault: 'a client does not read its answer',
-    inject: '10 MB, none of which it takes',
+    part: 'over plain TCP, with only connectionTimeout',
+    fault: 'a client does not read its response',
+    inject: 'a 10 MB response that is never read',
     async run(bed) {
       const server = await bed.serve({ kids: 1, slots: 2, connectionTimeout: 700 })
       const deaf = await rawClient(server.address())
@@ -182,14 +187,14 @@ export const clients: readonly Row[] = [
       deaf.pause()
       deaf.write(`${2 ** 31} much 10000000\n`)
       await server.statusIs(({ counters }) => counters.held === 1, 'a slot to be taken')
-      await server.statusIs(({ counters }) => counters.held === 0, 'it to be free')
+      await server.statusIs(({ counters }) => counters.held === 0, 'the slot to be freed')
       assert.deepEqual((await server.status()).counters.kills, {})
     },
   },
   {
     number: 57,
     group: 'E',
-    fault: 'an overload, graceful',
+    fault: 'overload in graceful mode',
     inject: 'ten times as many clients as kids, at a backlog of 16',
     without: sameKids,
     async run(bed) {
@@ -197,7 +202,7 @@ export const clients: readonly Row[] = [
       const busy = [server.client('keep'), server.client('keep')]
       await server.statusIs(({ states }) => states.busy === 2, 'every kid to be busy')
       const waiting = Array.from({ length: 20 }, () => server.client())
-      // The kernel takes one more than it was told.
+      // Linux queues one connection more than the backlog argument.
       await server.statusIs(
         ({ listeners, kids }) => listeners[0]?.waiting === 17 && kids.every(({ booked }) => booked),
         'a full queue, and standing orders',
@@ -205,9 +210,9 @@ export const clients: readonly Row[] = [
       const { counters: before } = await server.status()
       await pass(300)
       const { counters: after, listeners } = await server.status()
-      assert.equal(after.orders, before.orders, 'nobody is ordered')
+      assert.equal(after.orders, before.orders, 'no new orders are sent')
       assert.ok(after.rounds - before.rounds < 100, `${after.rounds - before.rounds} rounds`)
-      assert.equal(listeners[0]?.waiting, 17, 'and the queue takes no more')
+      assert.equal(listeners[0]?.waiting, 17, 'the backlog does not grow')
       for (const client of busy) client.release()
       for (const client of [...busy, ...waiting]) assert.equal(await client.ended, 'ok')
     },
@@ -215,7 +220,7 @@ export const clients: readonly Row[] = [
   {
     number: 58,
     group: 'E',
-    fault: 'an overload, abrupt',
+    fault: 'overload in abrupt mode',
     inject: 'a hundred times as many clients as kids',
     quick: true,
     without: sameKids,
@@ -231,7 +236,7 @@ export const clients: readonly Row[] = [
       const { counters } = await server.status()
       assert.equal(counters.shed, 200)
       const most = Math.max(...server.events('shed').map(({ count }) => count))
-      assert.ok(most <= 64, `${most} were turned away in one turn`)
+      assert.ok(most <= 64, `${most} were shed in one turn`)
       for (const client of busy) client.release()
       for (const client of busy) assert.equal(await client.ended, 'ok')
     },
@@ -239,8 +244,8 @@ export const clients: readonly Row[] = [
   {
     number: 59,
     group: 'E',
-    fault: 'load at the edge of what can be served',
-    inject: 'one client more than slots, then one less, and again, for 5 s',
+    fault: "load right at the server's capacity",
+    inject: 'alternately one client more and one fewer than there are slots, for 5 s',
     repeats: 5,
     async run(bed) {
       const server = await bed.serve({ kids: 4, slots: 1, logLevel: 'info' })
@@ -254,8 +259,8 @@ export const clients: readonly Row[] = [
         for (const client of some) assert.equal(await client.ended, 'ok')
         slowest = Math.max(slowest, performance.now() - begun)
       }
-      // Two turns of 10 ms each, and a machine that has other things to do.
-      assert.ok(slowest < 1_000, `somebody waited for ${slowest.toFixed()} ms`)
+      // Two turns of 10 ms, with a wide margin for a busy machine.
+      assert.ok(slowest < 1_000, `a client waited for ${slowest.toFixed()} ms`)
       bed.figures['slowest at the edge of overload'] = slowest
     },
   },

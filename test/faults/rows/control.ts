@@ -1,4 +1,4 @@
-/** Group G: clients of the control socket that should not be there, or do not behave. */
+/** Group G: unauthorized or misbehaving clients of the control socket. */
 
 import assert from 'node:assert/strict'
 import { chmodSync, writeFileSync } from 'node:fs'
@@ -9,9 +9,9 @@ import type { Bed } from '../bed.js'
 import { ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'
 
-const fault = 'who talks with the control socket is not who should'
+const fault = 'an unauthorized or misbehaving client uses the control socket'
 
-/** A handler whose kid asks the server to stop, before it serves. */
+/** A handler whose setup sends POST /stop to the control socket. */
 const asksForTheEnd = `
 import { connect } from 'node:net'
 export function setup(kid) {
@@ -33,7 +33,7 @@ export const control: readonly Row[] = [
     part: 'a kid',
     group: 'G',
     fault,
-    inject: 'a kid of another user asks for a stop, at a socket whose mode somebody has opened',
+    inject: 'a kid of another user requests a stop, through a socket that was made world-writable',
     needs: ['kids of another user'],
     quick: true,
     without: { ...ownChanges, program: 'a program has no setup' },
@@ -43,7 +43,7 @@ export const control: readonly Row[] = [
       writeFileSync(handler, asksForTheEnd)
       const options = { handler, kids: 1, user: 'nobody', control: path, env: { CONTROL: path } }
       const server = await bed.serve(options, { outOfService: true })
-      // The socket itself is closed to it.
+      // At first the socket's file mode keeps the kid out.
       assert.equal((await server.logged(/^control: /)).msg, 'control: EACCES')
       chmodSync(path, 0o666)
       assert.equal((await ask(path, '/reload', { method: 'POST' })).status, 200)
@@ -76,10 +76,10 @@ export const control: readonly Row[] = [
         socket.end(said)
         await within(new Promise((resolve) => socket.resume().once('close', resolve)), 'an end')
       }
-      // Its pipe fills up, and then it is dropped.
+      // A subscriber that never reads: its buffer fills up and it is dropped.
       const deaf = open(bed, path)
       deaf.write('GET /events?after=0&kind=order,done HTTP/1.1\r\nHost: l\r\n\r\n')
-      // Until the idle ones have made room, its queue may be full.
+      // The backlog may be full until the idle clients have been dropped.
       const isAnswered = () =>
         ask(path, '/status').then(
           ({ status }) => status === 200,
@@ -87,10 +87,10 @@ export const control: readonly Row[] = [
         )
       for (let i = 0; i < 20; i++) {
         assert.equal(await server.client().ended, 'ok')
-        await until(isAnswered, 'an answer among them')
+        await until(isAnswered, 'a response from the control socket')
       }
       for (const socket of [...sockets, deaf]) socket.destroy()
-      await until(() => sockets.every(({ destroyed }) => destroyed), 'the clients to go')
+      await until(() => sockets.every(({ destroyed }) => destroyed), 'the clients to close')
       assert.equal((await ask(path, '/status')).json.phase, 'running')
     },
   },

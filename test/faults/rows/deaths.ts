@@ -1,4 +1,4 @@
-/** Group A: kids that die, once or for ever. */
+/** Group A: kids that die, once or repeatedly. */
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -9,7 +9,10 @@ import { hostile, played } from '../kids.js'
 import { foreignKids, neverServes, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 
-/** A kid dies with a connection: that one is lost and counted, another is served, and a new kid comes. */
+/**
+ * A kid dies with a connection. That connection is counted as lost, the next client is served, and
+ * the kid is replaced.
+ */
 const busyDeaths = (['SIGKILL', 'SIGSEGV', 'SIGABRT', 'SIGBUS', 'abort'] as const).map(
   (how): Row => ({
     number: how === 'SIGKILL' ? 2 : 12,
@@ -33,14 +36,14 @@ const busyDeaths = (['SIGKILL', 'SIGSEGV', 'SIGABRT', 'SIGBUS', 'abort'] as cons
   }),
 )
 
-/** A server whose handler never loads: it ends by itself and says why. */
+/** Asserts that a server whose handler cannot load exits by itself and prints the reason. */
 async function neverStarts(bed: Bed, handler: string, why: RegExp) {
   const path = bed.path('handler.mjs')
   writeFileSync(path, handler)
   const begun = performance.now()
   const server = bed.launch({ args: ['--handler', path, '--kids', '2'], mayEnd: [3] })
   assert.equal(await server.ended, 3)
-  assert.ok(performance.now() - begun < 15_000, 'it gives up soon')
+  assert.ok(performance.now() - begun < 15_000, 'the server gives up quickly')
   assert.match(server.stderr.trimEnd().split('\n').at(-1) as string, why)
 }
 
@@ -65,8 +68,8 @@ export const deaths: readonly Row[] = [
   {
     number: 9,
     group: 'A',
-    part: 'at the start',
-    fault: 'kids exit at once, again and again',
+    part: 'at startup',
+    fault: 'kids crash-loop',
     inject: 'a handler that exits with 0 when it is imported',
     quick: true,
     without: neverServes,
@@ -76,8 +79,8 @@ export const deaths: readonly Row[] = [
     number: 9,
     group: 'A',
     part: 'later',
-    fault: 'kids exit at once, again and again',
-    inject: 'a handler that begins to exit with 0 after the start, and a kid killed',
+    fault: 'kids crash-loop',
+    inject: 'a handler that starts exiting with 0 after startup, and one killed kid',
     repeats: 3,
     async run(bed) {
       const path = bed.path('handler.mjs')
@@ -87,9 +90,10 @@ export const deaths: readonly Row[] = [
       writeFileSync(path, 'process.exit(0)')
       await signal(server.kids[0] as number, 'SIGKILL')
       await server.logged(/pausing spawns for 2 s$/, 1, 20_000)
-      // Two died together at most; five deaths, then one for each rest.
+      // At most two die at once. There are five deaths before the backoff starts, then one spawn
+      // per backoff period.
       assert.ok(server.events('spawn').length <= 2 + 7, `${server.events('spawn').length} spawns`)
-      assert.equal(await server.client().ended, 'ok', 'the other one serves')
+      assert.equal(await server.client().ended, 'ok', 'the other kid still serves')
       writeFileSync(path, good)
       const begun = performance.now()
       await server.event('idle', () => true, 3, 20_000)
@@ -99,8 +103,8 @@ export const deaths: readonly Row[] = [
   {
     number: 105,
     group: 'A',
-    fault: 'kids come up and misbehave, again and again',
-    inject: 'foreign kids that break the protocol as soon as they are up, but for the first',
+    fault: 'kids come up and misbehave repeatedly',
+    inject: 'foreign kids, except the first, that violate the protocol as soon as they are up',
     needs: ['perl'],
     quick: true,
     without: { ...foreignKids, ...sameKids },
@@ -113,7 +117,7 @@ export const deaths: readonly Row[] = [
         minSpare: 2,
       })
       await server.logged(/^kids misbehave .*: pausing spawns for 2 s$/, 1, 20_000)
-      assert.equal(await server.client().ended, 'ok', 'the first one serves')
+      assert.equal(await server.client().ended, 'ok', 'the first kid still serves')
       const spawns = server.events('spawn').length
       assert.ok(spawns <= 1 + 8, `${spawns} spawns`)
     },
@@ -139,7 +143,7 @@ export const deaths: readonly Row[] = [
   {
     number: 11,
     group: 'A',
-    fault: 'a kid says that no restart will help',
+    fault: 'a kid reports a fatal error that no restart can fix',
     inject: 'exit code 125',
     quick: true,
     without: sameKids,
@@ -148,14 +152,14 @@ export const deaths: readonly Row[] = [
       assert.notEqual(await server.client('exit 125').ended, 'ok')
       assert.equal(await server.ended, 1)
       assert.match(server.stderr, /kid \d+ ended with exit code 125, which asks for no restart/)
-      // One may have taken its place in the same turn.
-      assert.ok(server.events('spawn').length <= 3, 'nobody was spawned in its place, or one')
+      // One replacement may have been spawned in the same turn.
+      assert.ok(server.events('spawn').length <= 3, 'at most one replacement was spawned')
     },
   },
   {
     number: 13,
     group: 'A',
-    part: 'its own limit',
+    part: 'V8 heap limit',
     fault: 'a kid runs out of memory',
     inject: '--max-old-space-size=32 and a handler that leaks',
     async run(bed) {
@@ -169,9 +173,9 @@ export const deaths: readonly Row[] = [
   {
     number: 13,
     group: 'A',
-    part: "the kernel's",
+    part: 'OOM killer',
     fault: 'a kid runs out of memory',
-    inject: 'a control group of 200 MB for one kid, and a handler that takes more',
+    inject: 'a 200 MB cgroup per kid, and a handler that allocates more',
     needs: ['root', 'memory groups'],
     async run(bed) {
       const server = await bed.serve({ kids: 2 })
@@ -180,7 +184,11 @@ export const deaths: readonly Row[] = [
       }
       assert.notEqual(await server.client('hog').ended, 'ok')
       await server.logged(/^kid \d+ ended by SIGKILL from the kernel: memory ran out/)
-      assert.deepEqual(server.lines(/^killed kid/), [], 'it is not said that the parent did it')
+      assert.deepEqual(
+        server.lines(/^killed kid/),
+        [],
+        'the log does not attribute the kill to the parent',
+      )
       await server.event('idle', () => true, 3)
       const { counters } = await server.status()
       assert.deepEqual([counters.lost, counters.unanswered], [1, 0])
@@ -192,7 +200,7 @@ export const deaths: readonly Row[] = [
     fault: 'the parent is killed while a kid is in an endless loop',
     inject: 'SIGKILL to the parent; the handler of one kid spins',
     quick: true,
-    without: { upgrade: 'rows 74 are about that' },
+    without: { upgrade: 'covered by row 74' },
     async run(bed) {
       const server = await bed.serve({ kids: 2 }, { mayEnd: ['SIGKILL'] })
       const client = server.client('spin')
@@ -209,9 +217,8 @@ export const deaths: readonly Row[] = [
   {
     number: 15,
     group: 'A',
-    fault: 'a kid does not go when told to',
-    inject:
-      'a foreign kid that ignores leave, the end of its pipes and every signal that can be ignored',
+    fault: 'a kid refuses to exit',
+    inject: 'a foreign kid that ignores leave, EOF on its pipes and every catchable signal',
     quick: true,
     without: foreignKids,
     async run(bed) {
@@ -245,9 +252,9 @@ export const deaths: readonly Row[] = [
       await client.ended
       const spawns = server.events('spawn').length
       const seconds = (performance.now() - begun) / 1_000
-      // At most all three others each time.
+      // Each sweep kills at most the three other kids.
       assert.ok(spawns <= 4 + 3 * (10 * seconds + 2), `${spawns} spawns in ${seconds} s`)
-      // If the first kid of a reload was among the victims, its code counts as rejected.
+      // If the first kid of a reload was killed, its code counts as rejected and the pool freezes.
       const isFrozen = server.lines(/was rejected: no kids will be started/).length > 0
       assert.ok(spawns >= 7 || isFrozen, `${spawns} spawns`)
       await server.logged(/pausing spawns for \d+ s$|ended by SIGKILL/)

@@ -1,4 +1,6 @@
-/** Group E: clients that do not come to speak TLS, and certificates that are renewed, well or badly. */
+/**
+ * Group E: clients that never complete a TLS handshake, and valid or invalid certificate renewals.
+ */
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
@@ -15,7 +17,7 @@ import { ownChanges, sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 
-/** A server of two kids that speaks HTTPS, and its certificate. */
+/** Starts an HTTPS server with two kids, and returns it with its certificate. */
 async function serve(bed: Bed, options: PreforkerOptions = {}): Promise<[Server, Pair]> {
   const pair = makeCertificate(bed.directory)
   const secure = { listen: '127.0.0.1:0?tls', tlsCert: pair.cert, tlsKey: pair.key }
@@ -23,7 +25,7 @@ async function serve(bed: Bed, options: PreforkerOptions = {}): Promise<[Server,
   return [await bed.serve(all, { outOfService: true }), pair]
 }
 
-/** Asks once; gives the certificate of the server. */
+/** Makes one request, and returns the fingerprint of the server's certificate. */
 async function ask(server: Server): Promise<string> {
   const connection = new Connection({ ...server.address(), secure: true })
   const answer = connection.ask({ path: '/', headers: { Connection: 'close' } })
@@ -40,11 +42,15 @@ export const encryption: readonly Row[] = [
   {
     number: 106,
     group: 'E',
-    fault: 'clients connect to a port with TLS and say nothing, or only half a hello',
-    inject: '200 of them, with a slot in each of two kids; others are served meanwhile',
+    fault: 'clients connect to a TLS port and send nothing, or half a ClientHello',
+    inject: '200 of them against two one-slot kids, while other clients are served',
     needs: ['openssl'],
     quick: true,
-    without: { ...sameKids, TLS: 'it has TLS of its own', program: 'a program encrypts by itself' },
+    without: {
+      ...sameKids,
+      TLS: 'the row sets up TLS itself',
+      program: 'a program handles TLS itself',
+    },
     async run(bed) {
       const [server] = await serve(bed, { handshakeTimeout: 1_000, logLevel: 'info' })
       const { kids } = server
@@ -59,17 +65,21 @@ export const encryption: readonly Row[] = [
       bed.figures['a good client beside silent ones'] = performance.now() - begun
       await server.hasKept(kids)
       const { counters } = await server.status()
-      assert.equal(counters.cut, 200, 'each was cut off in time')
+      assert.equal(counters.cut, 200, 'each was closed by the handshake timeout')
     },
   },
   {
     number: 107,
     group: 'E',
-    fault: 'clients send something else than TLS to a port with TLS',
-    inject: '500 times random bytes, plain HTTP, or a hello that is spoilt',
+    fault: 'clients send non-TLS data to a TLS port',
+    inject: '500 connections with random bytes, plain HTTP or a corrupt ClientHello',
     needs: ['openssl'],
     quick: true,
-    without: { ...sameKids, TLS: 'it has TLS of its own', program: 'a program encrypts by itself' },
+    without: {
+      ...sameKids,
+      TLS: 'the row sets up TLS itself',
+      program: 'a program handles TLS itself',
+    },
     async run(bed) {
       const [server] = await serve(bed, { logLevel: 'info' })
       const { kids } = server
@@ -89,13 +99,13 @@ export const encryption: readonly Row[] = [
     number: 108,
     group: 'G',
     fault: 'a certificate is renewed by a reload',
-    inject: 'new files three times, while four clients ask one request after another',
+    inject: 'three renewals, while four clients send requests continuously',
     needs: ['openssl'],
     quick: true,
     without: {
       ...ownChanges,
-      TLS: 'it has TLS of its own',
-      program: 'a program encrypts by itself',
+      TLS: 'the row sets up TLS itself',
+      program: 'a program handles TLS itself',
     },
     async run(bed) {
       const [server, pair] = await serve(bed)
@@ -127,15 +137,15 @@ export const encryption: readonly Row[] = [
     quick: true,
     without: {
       ...ownChanges,
-      TLS: 'it has TLS of its own',
-      program: 'a program encrypts by itself',
+      TLS: 'the row sets up TLS itself',
+      program: 'a program handles TLS itself',
     },
     async run(bed) {
       const [server, pair] = await serve(bed)
       const { kids } = server
       copyFileSync(makeCertificate(bed.directory).cert, pair.cert)
       await assert.rejects(server.ask('reload'), /does not match the certificate in/)
-      assert.equal(await ask(server), fingerprint(pair), 'the old certificate serves')
+      assert.equal(await ask(server), fingerprint(pair), 'the old certificate is still in use')
       await server.hasKept(kids)
     },
   },

@@ -1,4 +1,4 @@
-/** Group G: pid and log files that are not what they should be, full disks, and files that go away. */
+/** Group G: pid and log files of the wrong type, full disks, and deleted files. */
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
@@ -13,7 +13,7 @@ export const files: readonly Row[] = [
   {
     number: 82,
     group: 'G',
-    fault: 'pid or log file is not what it should be',
+    fault: 'the pid file or log file is not a plain file',
     inject: 'symbolic link, FIFO, hard link, directory',
     without: neverStarts,
     async run(bed) {
@@ -39,8 +39,8 @@ export const files: readonly Row[] = [
   {
     number: 112,
     group: 'G',
-    fault: 'a user who may only read the pid file locks it',
-    inject: 'flock and a shared lock on the file that a dead server has left',
+    fault: 'a user with read-only access locks the pid file',
+    inject: 'flock and a shared lock on the file that a dead server left behind',
     needs: ['python3'],
     async run(bed) {
       const path = bed.path('p.pid')
@@ -64,7 +64,7 @@ export const files: readonly Row[] = [
   {
     number: 113,
     group: 'G',
-    fault: 'a forged inheritance in the environment',
+    fault: 'a forged upgrade handover in the environment',
     inject: 'PREFORKD_BEQUEST=[1]',
     without: neverStarts,
     async run(bed) {
@@ -80,15 +80,15 @@ export const files: readonly Row[] = [
     needs: ['root'],
     without: {
       ...unheard,
-      TLS: 'nobody reads where it listens',
-      program: 'a program cannot log by its kid',
+      TLS: 'the test cannot read the listen address from the log',
+      program: 'a program has no kid.log',
     },
     async run(bed) {
       const disk = bed.path('disk')
       mkdirSync(disk)
       execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4k', 'tmpfs', disk])
       bed.finally(() => execFileSync('umount', ['-l', disk]))
-      // Whoever reads the log knows nothing of it: it is in the file.
+      // The log goes to the file, so the test cannot read the address from it. Use a known path.
       const path = bed.path('s')
       const server = bed.launch({
         options: {
@@ -125,7 +125,8 @@ export const files: readonly Row[] = [
       rmSync(home, { recursive: true })
       assert.equal(await server.client().ended, 'ok')
       await signal(victim, 'SIGKILL')
-      // Those in its place cannot come up; it must not try for ever as fast as it can.
+      // Its replacements cannot come up, so the parent must back off instead of respawning in a
+      // tight loop.
       await server.logged(/pausing spawns/, 1, 20_000)
       assert.equal(await server.client().servedBy(), other)
       const tried = server.lines(/ended with exit code/).length
@@ -135,8 +136,8 @@ export const files: readonly Row[] = [
   {
     number: 85,
     group: 'G',
-    fault: 'the parent is started without 0 and 1, with 200 stray descriptors',
-    inject: 'bash: exec with them closed and open; a foreign kid',
+    fault: 'the parent is started with fds 0 and 1 closed, and 200 stray fds open',
+    inject: 'bash closes and opens them before exec; a foreign kid',
     without: neverStarts,
     async run(bed) {
       const strays = 'for i in {20..219}; do eval "exec $i</dev/null"; done'
@@ -151,7 +152,7 @@ export const files: readonly Row[] = [
       const [kid = 0] = server.kids
       assert.ok(
         descriptorsOf(server.pid).includes('219 -> /dev/null'),
-        'the parent has the stray one',
+        'the parent has the stray fd',
       )
       const open = descriptorsOf(kid)
       assert.equal(open.length, descriptorsOfKid.length, open.join(', '))

@@ -1,4 +1,4 @@
-/** Group A: kids that hide from their parent whether they live. */
+/** Group A: kids that use ptrace to hide from their parent whether they are alive. */
 
 import assert from 'node:assert/strict'
 import { isAlive, lookAt, signal, until } from '../../harness/processes.js'
@@ -8,7 +8,10 @@ import { foreignKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 
-/** A server whose first kid hides its death in this way, and its pid. */
+/**
+ * Starts a server whose first kid hides its death in the given way. Returns the server and that
+ * kid's pid.
+ */
 async function serveHider(bed: Bed, how: string, mayEnd: readonly number[] = []) {
   const options = { ...foreign('python3', 'hides-its-death.py'), env: { HOW: how }, kids: 2 }
   const server = await bed.serve(options, { mayEnd })
@@ -16,7 +19,7 @@ async function serveHider(bed: Bed, how: string, mayEnd: readonly number[] = [])
   return { server, pid: pid as number }
 }
 
-/** Ends what traces kid 1. */
+/** Kills the process that is tracing kid 1. */
 async function endTracer(server: Server): Promise<void> {
   const { msg: line } = await server.logged(/^kid 1 .*: process \d+ is tracing it/)
   await signal(Number(/process (\d+) is tracing/.exec(line)?.[1]), 'SIGKILL')
@@ -28,14 +31,14 @@ export const hiddenDeaths: readonly Row[] = [
   {
     number: 101,
     group: 'A',
-    fault: 'a kid stops in a way that looks like its end',
+    fault: 'a kid stops in a way that looks like an exit',
     inject: 'a foreign kid that makes its parent trace it (PTRACE_TRACEME)',
     needs,
     quick: true,
     without: foreignKids,
     async run(bed) {
       const { server, pid } = await serveHider(bed, 'stops')
-      assert.ok(!isAlive(pid), 'it does not go on uncounted')
+      assert.ok(!isAlive(pid), 'the kid does not keep running untracked')
       const { counters } = await server.status()
       assert.deepEqual(counters.kills, { protocol: 1 })
     },
@@ -58,7 +61,7 @@ export const hiddenDeaths: readonly Row[] = [
     number: 103,
     group: 'A',
     fault: 'a kid cannot be killed',
-    inject: 'a foreign kid whose tracer stops it in the middle of its death',
+    inject: 'a foreign kid whose tracer stops it while it exits',
     needs,
     repeats: 3,
     without: foreignKids,

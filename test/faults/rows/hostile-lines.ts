@@ -1,4 +1,4 @@
-/** Group B: kids that say much, or what nobody else may, while others serve. */
+/** Group B: kids that flood the parent or send illegal protocol lines, while other kids serve. */
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
@@ -10,7 +10,10 @@ import { foreignKids, sameKids } from '../reasons.js'
 import type { BuiltRow, Row } from '../row.js'
 import type { Server } from '../server.js'
 
-/** Each script is played by a kid, and one behaves. Whoever was idle longest is next: each of them gets an order soon. */
+/**
+ * Starts one kid per script, plus a well-behaved one. With pick: 'fair', each of them soon gets an
+ * order.
+ */
 function play(bed: Bed, scripts: readonly string[], changes: PreforkerOptions = {}) {
   return bed.serve({
     ...played(bed, scripts),
@@ -20,7 +23,10 @@ function play(bed: Bed, scripts: readonly string[], changes: PreforkerOptions = 
   })
 }
 
-/** Clients come one by one, and must be served, until so many kids were killed, each for the reason. */
+/**
+ * Sends clients one at a time, all of which must be served, until `count` kids have been killed for
+ * the expected reason.
+ */
 async function untilKilled(server: Server, count: number, reason: RegExp): Promise<void> {
   const deadline = fairNow() + 15_000
   while (server.events('kill').length < count) {
@@ -32,7 +38,7 @@ async function untilKilled(server: Server, count: number, reason: RegExp): Promi
   }
 }
 
-/** The median of the times, in milliseconds, after which clients one by one are served. */
+/** The median latency of 50 sequential clients. */
 async function usualTime(server: Server): Promise<number> {
   const times: number[] = []
   for (let i = 0; i < 50; i++) {
@@ -56,19 +62,19 @@ const outOfTurn: readonly string[] = [
 const wrong = [
   {
     number: 24,
-    fault: 'answers with impossible numbers',
+    fault: 'kids reply with impossible sequence numbers',
     scripts: wrongSeqs.map((seq) => `say idle 1; order; say accepted ${seq} 1; linger`),
     reason: /^protocol: /,
   },
   {
     number: 25,
-    fault: 'every line where it may not be said, by kids that hold nothing',
+    fault: 'kids without connections send each line out of turn',
     scripts: outOfTurn.map((line) => `say idle 1; say ${line}; linger`),
     reason: /^protocol: /,
   },
   {
     number: 25,
-    fault: 'every line where it may not be said, by kids that are not up',
+    fault: 'kids send each line before they are up',
     scripts: [...outOfTurn, 'leaving x', 'shutdown now'].map(
       (line) => `sleep 300; say ${line}; linger`,
     ),
@@ -79,10 +85,10 @@ const wrong = [
     number,
     group: 'B',
     fault,
-    inject: `${scripts.length} kids that say another one each`,
+    inject: `${scripts.length} kids, each sending a different line`,
     needs: ['perl'],
     async run(bed) {
-      // Number 1 may be that of an order by chance; nobody says that.
+      // Sequence number 1 could match a real order by chance, so it is not among the invalid ones.
       const server = await play(bed, scripts, { acceptTimeout: 30_000 })
       await untilKilled(server, scripts.length, reason)
     },
@@ -98,8 +104,8 @@ const lines: readonly BuiltRow[] = [
   {
     number: 27,
     group: 'B',
-    fault: 'lines that come byte by byte',
-    inject: 'a kid that writes each byte by itself, a millisecond apart',
+    fault: 'protocol lines arrive byte by byte',
+    inject: 'a kid that writes one byte per millisecond',
     needs: ['perl'],
     quick: true,
     async run(bed) {
@@ -118,8 +124,8 @@ const lines: readonly BuiltRow[] = [
   {
     number: 28,
     group: 'B',
-    fault: 'a flood of lawful lines',
-    inject: 'a kid that labels the connection it holds as fast as it can',
+    fault: 'a kid floods valid lines',
+    inject: 'a kid that relabels its connection as fast as it can',
     needs: ['perl'],
     async run(bed) {
       const flood = `write ${hex('label 1 flooding\n'.repeat(500))} 1000000`
@@ -138,11 +144,12 @@ const lines: readonly BuiltRow[] = [
   {
     number: 111,
     group: 'B',
-    fault: 'kids flood their standard output and error',
-    inject: 'four kids that write short lines as fast as they can, and serve',
+    fault: 'kids flood their stdout and stderr',
+    inject: 'four kids that write short lines as fast as they can while they serve',
     async run(bed) {
       const flooders = hostile('floods-its-output', { BAD_KIDS: '1,2,3,4' })
-      // No line is dropped, so a flooder blocks for seconds in each write, and it knows no pings.
+      // Output is never dropped, so a flooding kid blocks for seconds in each write, and it does
+      // not answer pings.
       const server = await bed.serve({ ...flooders, kids: 5, acceptTimeout: 60_000 })
       bed.figures['a client beside four floods of output'] = await usualTime(server)
       const { counters } = await server.status()
@@ -153,16 +160,16 @@ const lines: readonly BuiltRow[] = [
   {
     number: 32,
     group: 'B',
-    fault: 'a kid says that it has not accepted, and has',
+    fault: 'a kid accepts a connection but reports 0',
     inject: 'a kid that then drops the connection',
     needs: ['perl'],
     async run(bed) {
       const server = await play(bed, ['say idle 1; order; take; answer 0 0; exit'])
-      // One of them meets it; no system tells who accepts.
+      // One of these clients gets that kid. The kernel does not reveal which process accepted.
       const ends = []
       for (let i = 0; i < 4; i++) ends.push(await server.client().ended)
       const inVain = ends.filter((end) => end !== 'ok').length
-      bed.excuse(inVain, 'nobody can see who accepts')
+      bed.excuse(inVain, 'the parent cannot see which process accepts')
       assert.ok(inVain <= 1, ends.join())
       await server.event('gone', ({ kid }) => kid === 1)
     },
@@ -171,8 +178,8 @@ const lines: readonly BuiltRow[] = [
     number: 33,
     group: 'B',
     part: 'not allowed',
-    fault: 'a kid asks for the end of the server',
-    inject: 'shutdown now, said over and over, with kidShutdown off',
+    fault: 'a kid requests a server shutdown',
+    inject: 'shutdown now, sent repeatedly, with kidShutdown off',
     needs: ['perl'],
     async run(bed) {
       const script = `say idle 1; write ${hex('shutdown now\n')} 50; linger`
@@ -185,8 +192,8 @@ const lines: readonly BuiltRow[] = [
     number: 33,
     group: 'B',
     part: 'allowed',
-    fault: 'a kid asks for the end of the server',
-    inject: 'shutdown graceful, by a kid that is the same user as the parent',
+    fault: 'a kid requests a server shutdown',
+    inject: 'shutdown graceful, from a kid that runs as the same user as the parent',
     needs: ['perl'],
     async run(bed) {
       const script = 'sleep 1000; say idle 1; say shutdown graceful; exit'
@@ -197,7 +204,7 @@ const lines: readonly BuiltRow[] = [
   {
     number: 35,
     group: 'B',
-    fault: 'JSON that changes prototypes, or has no bottom',
+    fault: 'JSON with prototype pollution or extreme nesting',
     inject: 'in labels, which are text, and as log records, which are JSON',
     needs: ['perl'],
     quick: true,
@@ -210,19 +217,22 @@ const lines: readonly BuiltRow[] = [
       ]
       const server = await bed.serve({ ...played(bed, [script.join('; ')]), kids: 1 })
       assert.equal(await server.client().ended, 'ok')
-      const { kids } = await server.statusIs(({ counters }) => counters.done === 1, 'its end')
+      const { kids } = await server.statusIs(
+        ({ counters }) => counters.done === 1,
+        'the connection to end',
+      )
       await server.logged(/^m$/)
       await signal(kids[0]?.pid as number, 'SIGKILL')
       await server.event('idle', () => true, 2)
       const polluted = server.log.filter((line) => 'polluted' in line)
-      assert.deepEqual(polluted, [], 'no record has what it sent')
+      assert.deepEqual(polluted, [], 'no log record is polluted')
     },
   },
   {
     number: 36,
     group: 'B',
-    fault: 'a kid sends descriptors',
-    inject: 'sendmsg with SCM_RIGHTS on all that it has: these are pipes, which carry none',
+    fault: 'a kid sends file descriptors',
+    inject: 'sendmsg with SCM_RIGHTS on all its fds, which are pipes and cannot carry any',
     needs: ['python3'],
     quick: true,
     without: { upgrade: 'it counts descriptors' },

@@ -1,4 +1,4 @@
-/** Group G: who kids run as, and what they must not inherit from root. */
+/** Group G: the user that kids run as, and what they must not inherit from root. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ export const identity: readonly Row[] = [
   {
     number: 86,
     group: 'G',
-    fault: 'the environment of root would have kids load what they should not',
+    fault: "root's environment would make kids load untrusted code",
     inject: 'NODE_OPTIONS, LD_LIBRARY_PATH and 100 kB of another variable; user nobody',
     needs: ['kids of another user'],
     async run(bed) {
@@ -30,7 +30,7 @@ export const identity: readonly Row[] = [
         const environment = readFileSync(`/proc/${kid}/environ`, 'latin1')
         assert.ok(
           !/(^|\0)(NODE_OPTIONS|LD_\w+)=/.test(environment),
-          'nothing of what root has loaded',
+          'kids inherit neither NODE_OPTIONS nor LD_*',
         )
         assert.match(environment, /\0?MUCH=x{100000}\0/)
       }
@@ -41,7 +41,7 @@ export const identity: readonly Row[] = [
     number: 115,
     group: 'G',
     fault: 'a kid of another user keeps its pipes locked',
-    inject: 'sendfile from a socket on which nothing comes to all that the parent reads',
+    inject: 'a blocking sendfile from an idle socket into every pipe that the parent reads',
     needs: ['kids of another user', 'python3', 'guarded pipes'],
     without: foreignKids,
     async run(bed) {
@@ -56,7 +56,7 @@ export const identity: readonly Row[] = [
   {
     number: 87,
     group: 'G',
-    fault: 'kids of another user must not be root in any way',
+    fault: 'kids of another user must keep no root privileges',
     inject: 'user nobody: uids, gids, groups, capabilities, new privileges in /proc',
     needs: ['kids of another user'],
     quick: true,
@@ -96,8 +96,8 @@ export const identity: readonly Row[] = [
   {
     number: 88,
     group: 'G',
-    fault: 'kids cannot be who they should be',
-    inject: 'an unknown user, root, a number without a group; and a parent that may not change',
+    fault: 'kids cannot switch to the requested user',
+    inject: 'an unknown user, root, a uid without a group, and a parent without CAP_SETGID',
     needs: ['kids of another user', 'setpriv'],
     without: neverStarts,
     async run(bed) {
@@ -105,7 +105,7 @@ export const identity: readonly Row[] = [
       await bed.refused(['--user', 'no-such-user'], codes, /user "no-such-user" is not known/)
       await bed.refused(['--user', 'root'], codes, /is root, which is not allowed/)
       await bed.refused(['--user', '12345'], codes, /user 12345 has no primary group/)
-      // Root in name only, as in a user namespace: setgroups is denied.
+      // Root without CAP_SETGID, as in a user namespace, so setgroups is denied.
       const powerless = ['setpriv', '--bounding-set=-setgid', '--inh-caps=-setgid', '--']
       await bed.refused(['--user', 'nobody'], codes, /preforkd: /, { prefix: powerless })
     },

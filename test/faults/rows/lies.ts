@@ -1,4 +1,7 @@
-/** Groups A and B: kids that say or do one thing wrong. Each costs no more than its own connection, and another takes its place. */
+/**
+ * Groups A and B: kids that misbehave in a single way. Each loses at most its own connection and is
+ * replaced.
+ */
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
@@ -10,22 +13,25 @@ import type { BuiltRow, Row } from '../row.js'
 interface Lie {
   readonly number: number
   readonly fault: string
-  /** What the first kid does. */
+  /** The kid.pl script of the first kid. */
   readonly script: string
   readonly options?: PreforkerOptions
-  /** Why it is killed, and what the log says of it; without it, the kid ends by itself. */
+  /** The expected kill reason and detail. If absent, the kid exits by itself. */
   readonly kill?: RegExp
   readonly log?: RegExp
-  /** Connections that it is known to have had, and that it may have had. */
+  /**
+   * The expected counters: `lost` for a connection it is known to have had, `unanswered` for one it
+   * may have had.
+   */
   readonly lost?: 1
   readonly unanswered?: 1
-  /** Its client is not served by anybody. */
+  /** The kid's client is not served at all. */
   readonly costs?: true
   /** The kid is caught without an order. An early client would race with its last line. */
   readonly needsNoOrder?: true
 }
 
-/** It is alone until it has an order. */
+/** The kid is the only one until it gets an order. */
 const alone = { startKids: 1, maxKids: 2 }
 const soon = { ...alone, acceptTimeout: 400 }
 const beside = { kids: 2, readyTimeout: 2_000 }
@@ -40,14 +46,14 @@ const lies: readonly Lie[] = [
   },
   {
     number: 4,
-    fault: 'a kid dies after accept, before it has answered',
+    fault: 'a kid dies after accept, before it replies',
     script: 'say idle 1; order; take; exit 7',
     unanswered: 1,
     costs: true,
   },
   {
     number: 4,
-    fault: 'a kid dies after its answer, which is heard',
+    fault: 'a kid dies after its reply has reached the parent',
     script: 'say idle 1; order; take; answer 0 1; exit 7',
     ...died,
   },
@@ -60,69 +66,69 @@ const lies: readonly Lie[] = [
   },
   {
     number: 7,
-    fault: 'a kid never says that it is up',
+    fault: 'a kid never reports that it is up',
     script: 'linger',
     options: beside,
     kill: /^ready timeout: did not start within \d+ ms/,
   },
   {
     number: 10,
-    fault: 'a kid says why it cannot start, and exits',
+    fault: 'a kid logs why it cannot start, and exits',
     script: `stderr ${hex('I cannot find my socks\n')}; exit 7`,
     options: beside,
     log: /^I cannot find my socks$/,
   },
   {
     number: 18,
-    fault: 'a kid closes the pipe of its orders, and lives',
+    fault: 'a kid closes its command pipe and keeps running',
     script: 'close commands; say idle 1; linger',
     kill: /^closed its pipe: it is still running, but the parent cannot reach it$/,
   },
   {
     number: 18,
-    fault: 'a kid closes the pipe of its answers, and lives',
+    fault: 'a kid closes its status pipe and keeps running',
     script: 'say idle 1; close status; linger',
     needsNoOrder: true,
     kill: /^closed its pipe: it is still running, but the parent cannot reach it$/,
   },
   {
     number: 23,
-    fault: 'a kid says idle twice',
+    fault: 'a kid sends idle twice',
     script: 'say idle 1; say idle 1; linger',
     needsNoOrder: true,
     kill: /^protocol: sent idle twice$/,
   },
   {
     number: 24,
-    fault: 'a kid answers another order than its own',
+    fault: 'a kid replies with the wrong sequence number',
     script: 'say idle 1; order; answer 1 1; linger',
     kill: /^protocol: answered order 2 instead of 1$/,
     unanswered: 1,
   },
   {
     number: 24,
-    fault: 'a kid answers twice',
+    fault: 'a kid replies to an order twice',
     script: 'say idle 1; order; take; answer 0 1; answer 0 1; linger',
     kill: /^protocol: answered order 1, but no order is open$/,
     ...died,
   },
   {
     number: 24,
-    fault: 'a kid says that it has accepted more than it was ordered',
+    fault: 'a kid reports more connections than were ordered',
     script: 'say idle 1; order; answer 0 2; linger',
     kill: /^protocol: reported 2 accepted, but the order was for 1$/,
     unanswered: 1,
   },
   {
     number: 24,
-    fault: 'a kid says done too often',
+    fault: 'a kid sends done too often',
     // Both lines in one write: between two writes, the kid could get its next order.
     script: `say idle 1; order; take; answer 0 1; serve; write ${hex('done 1 1\n'.repeat(2))}; linger`,
     kill: /^protocol: reported done for order 1, but holds no connection from it$/,
   },
   {
     number: 26,
-    fault: 'half a line and then silence',
+    fault: 'a kid sends half a line and stalls',
     script: `say idle 1; order; write ${hex('accepted 1')}; linger`,
     options: soon,
     kill: /^accept timeout: did not answer order 1 within 400 ms$/,
@@ -130,28 +136,28 @@ const lies: readonly Lie[] = [
   },
   {
     number: 28,
-    fault: 'a flood of lines that are not lawful',
+    fault: 'a kid floods illegal lines',
     script: `say idle 1; write ${hex('idle 1\n'.repeat(500))} 200; linger`,
     needsNoOrder: true,
     kill: /^protocol: sent idle twice$/,
   },
   {
     number: 29,
-    fault: 'a line without an end',
+    fault: 'a kid sends an overlong line without a newline',
     script: `say idle 1; order; write ${hex('x'.repeat(65))}; linger`,
     kill: /^protocol: a line is longer than 64 bytes$/,
     unanswered: 1,
   },
   {
     number: 29,
-    fault: 'nonsense, which the log quotes harmlessly',
+    fault: 'a kid sends binary garbage, which the log must escape',
     script: `say idle 1; order; write ${hex('\0\xff\x1b[2J"\n')}; linger`,
     kill: /^protocol: "\\x00\\xff\\x1b\[2J\\"" is not a valid protocol line$/,
     unanswered: 1,
   },
   {
     number: 30,
-    fault: 'a kid never reads its pipe',
+    fault: 'a kid never reads its command pipe',
     script: 'say idle 1; linger',
     options: soon,
     kill: /^accept timeout: did not answer order 1/,
@@ -159,20 +165,20 @@ const lies: readonly Lie[] = [
   },
   {
     number: 30,
-    fault: 'a kid never reads its pipe, which is full',
+    fault: 'a kid never reads its command pipe, which is full',
     script: 'fill; say idle 1; linger',
     kill: /^reads nothing: its command pipe is full$/,
   },
   {
     number: 30,
-    fault: 'a kid answers pings and no orders: it does not only block',
+    fault: 'a kid answers pings but not orders, so it is broken rather than blocked',
     script: 'say idle 1 pings; pong',
     kill: /^accept timeout: did not answer order 1 within \d+ ms$/,
     unanswered: 1,
   },
   {
     number: 31,
-    fault: 'a kid says that it has accepted, and has not',
+    fault: 'a kid reports an accept that it did not make',
     script: 'say idle 1; order; answer 0 1; linger',
     options: { ...alone, connectionTimeout: 700 },
     kill: /^connection timeout: held a connection for \d+ ms/,
@@ -180,15 +186,16 @@ const lies: readonly Lie[] = [
   },
   {
     number: 31,
-    fault: 'a kid never accepts, and says so each time',
+    fault: 'a kid never accepts and always replies 0',
     script: `say idle 1; ${'order; answer 0 0; '.repeat(20)}linger`,
-    // A late answer is held against nobody. While another kid has an order too, one answer more is wanted.
+    // A late reply does not count against a kid. While another kid has an order too, the parent
+    // requires one more reply.
     options: { kids: 2, pick: 'fair', lateAfter: 500 },
     kill: /^accepts nothing: accepted nothing \d times in a row/,
   },
   {
     number: 34,
-    fault: 'a kid says that it leaves, and stays',
+    fault: 'a kid sends leaving but does not exit',
     script: 'say idle 1; say leaving for good; linger',
     needsNoOrder: true,
     options: { ...alone, stopTimeout: 400 },
@@ -211,19 +218,22 @@ function rowOf({ number, fault, script, options = alone, ...expected }: Lie): Bu
       const isGone = () => server.events('gone').some(({ kid }) => kid === 1)
       if (needsNoOrder) await until(isGone, 'the kid to be killed')
       const ends = [await server.client().ended]
-      // Some are found out by what they are asked later.
+      // Some faults are detected only on a later order.
       while (!isGone()) {
-        assert.ok(ends.length < 5_000, 'it is found out')
+        assert.ok(ends.length < 5_000, 'the misbehaving kid is detected')
         ends.push(await server.client().ended)
       }
       ends.push(await server.client().ended)
       const inVain = ends.filter((end) => end !== 'ok').length
-      assert.equal(inVain, Number(costs), 'nobody else has to do with it')
+      assert.equal(inVain, Number(costs), 'no other client is affected')
       const kills = server.events('kill').map(({ reason, detail }) => `${reason}: ${detail}`)
       assert.equal(kills.length, kill === undefined ? 0 : 1, kills.join())
       if (kill !== undefined) assert.match(kills[0] as string, kill)
       if (log !== undefined) await server.logged(log)
-      const { counters } = await server.statusIs(({ counters }) => counters.held === 0, 'rest')
+      const { counters } = await server.statusIs(
+        ({ counters }) => counters.held === 0,
+        'no open connections',
+      )
       assert.deepEqual([counters.lost, counters.unanswered], [lost, unanswered])
       assert.equal(counters.done, ends.length - inVain)
     },

@@ -1,4 +1,7 @@
-/** Group F: one fault after another under constant load; in a long run, leaks show as well. */
+/**
+ * Group F: the soak test. It injects one fault after another under constant load, and detects leaks
+ * in a long run.
+ */
 
 import assert from 'node:assert/strict'
 import { descriptorsOf, offspring, pass, until } from '../../harness/processes.js'
@@ -12,19 +15,19 @@ import type { Server } from '../server.js'
 import { type Sample, slopeOf } from '../slope.js'
 import { memoryOf } from '../usage.js'
 
-/** A pool that grows, whose kids share slots among clients, and limits short enough to be met. */
+/** A growing pool with two slots per kid, and timeouts short enough to be reached. */
 const flags = [
   ...['--start-kids', '4', '--min-spare', '2', '--max-kids', '8', '--slots', '2'],
   ...['--connection-timeout', '8s', '--stop-timeout', '10s', '--log-level', 'debug'],
 ]
-/** Milliseconds after which a connection that was not complete may have been closed by its kid, which no counter has. */
+/** After this time a kid may close an unfinished connection itself, which no counter records. */
 const connectionTimeout = 8_000
 const clients = 64
-/** The share of the time in which the parent's memory may still find its size. */
+/** The initial fraction of the run in which the parent's memory may still be settling. */
 const warmUp = 0.25
-/** In less, in seconds, no slope can be told from noise. */
+/** In a shorter run, a memory slope cannot be distinguished from noise. */
 const leastForSlope = 120
-/** Descriptors that a kid costs the parent: two pipes of the protocol, two of its output. */
+/** The parent's file descriptors per kid: two protocol pipes, stdout and stderr. */
 const perKid = 4
 
 export const longRuns: readonly Row[] = [
@@ -32,7 +35,7 @@ export const longRuns: readonly Row[] = [
     number: 119,
     group: 'F',
     fault: 'one fault after another, under load',
-    inject: `one of ${Object.keys(chaos).length} kinds every half second to three; --minutes says for how long`,
+    inject: `one of ${Object.keys(chaos).length} faults every 0.5 to 3 s, for the time given by --minutes`,
     halts: true,
     repeats: 1,
     without: ownChanges,
@@ -56,7 +59,8 @@ export const longRuns: readonly Row[] = [
       }
       clearInterval(sampling)
       await traffic.stop()
-      // Left alone, it has after a while no descriptor but its own and those of its kids.
+      // Once the faults stop, the parent must eventually have only its own fds and those for its
+      // kids.
       await until(() => ownDescriptors(server.pid) <= first, 'descriptors to be closed', 40_000)
       await eachIsExplained(bed, server)
       if (bed.seconds < leastForSlope) return
@@ -69,17 +73,20 @@ export const longRuns: readonly Row[] = [
   },
 ]
 
-/** The descriptors of the parent but for those that each kid costs. */
+/** The number of the parent's file descriptors, excluding those for its kids. */
 function ownDescriptors(pid: number): number {
   return descriptorsOf(pid).length - perKid * offspring(pid).length
 }
 
-/** Each client that failed was one of a certain kid's when that died, not only as many as were lost in all. */
+/**
+ * Asserts that each failed client was in a kid when that kid died, instead of only comparing
+ * totals.
+ */
 async function eachIsExplained(bed: Bed, server: Server): Promise<void> {
-  // Some that a fault has sent may still be under way.
+  // Clients that a fault has started may still be open.
   await until(() => bed.clients.sums.open === 0, 'the last clients to end', 90_000)
   const served = new Map(bed.begun())
-  // Closed by its kid for its time, which costs nobody else anything.
+  // A kid closed these for connectionTimeout, which affects no other client.
   bed.clients.explain(
     'connectionTimeout',
     ({ took = 0, how }) => took >= connectionTimeout && how !== 'timeout',
@@ -91,10 +98,14 @@ async function eachIsExplained(bed: Bed, server: Server): Promise<void> {
     how,
     pid: served.get(id),
   }))
-  assert.deepEqual(unexplained(failures, deathsIn(server)), [], 'some death explains each')
+  assert.deepEqual(
+    unexplained(failures, deathsIn(server)),
+    [],
+    'a kid death explains every failed client',
+  )
 }
 
-/** Deaths that cost connections, from the lines about them. */
+/** Extracts the kid deaths that lost connections from the log. */
 function deathsIn({ log }: Server): Death[] {
   const pids = new Map<number, number>()
   const deaths: Death[] = []

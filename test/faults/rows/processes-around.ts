@@ -1,4 +1,4 @@
-/** Group A: grandchildren, closed pipes, pids that are used again, and children that are no kids. */
+/** Group A: grandchildren, closed pipes, reused pids, and children that are not kids. */
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -14,12 +14,15 @@ import { foreignKids } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 
-/** The processes called sleep that the row has left behind. */
+/** The pids of the `sleep` processes that the row has left behind. */
 function sleepers(bed: Bed): number[] {
   return bed.left().filter((pid) => readFileSync(`/proc/${pid}/comm`, 'latin1') === 'sleep\n')
 }
 
-/** A kid has left a process behind that has its pipes: a stop does not wait for it, and the port can be had again. */
+/**
+ * A kid leaves a process behind that holds its pipes. A stop must not wait for that process, and
+ * the port must be free again.
+ */
 async function leavesBehind(bed: Bed, what: string): Promise<void> {
   const server = await bed.serve({ kids: 2 }, { mayEnd: [0] })
   const kid = await server.client(`${what} 60`).servedBy()
@@ -43,7 +46,7 @@ async function stopsDespite(bed: Bed, server: Server): Promise<void> {
   for (const pid of grandchildren) process.kill(pid, 'SIGKILL')
 }
 
-/** A process of ours that has a certain pid, if nobody else was faster. */
+/** Spawns a process with the given pid. Returns undefined if other processes keep taking it. */
 async function withPid(pid: number): Promise<ChildProcess | undefined> {
   for (let i = 0; i < 50; i++) {
     writeFileSync('/proc/sys/kernel/ns_last_pid', String(pid - 1))
@@ -61,7 +64,7 @@ export const processesAround: readonly Row[] = [
     group: 'A',
     part: 'of a handler',
     fault: 'a kid leaves a grandchild that holds its pipes',
-    inject: 'a handler that starts sleep with all that it may inherit, and a kid killed',
+    inject: 'a handler that spawns sleep with inherited stdio, and a killed kid',
     run: (bed) => leavesBehind(bed, 'grandchild'),
   },
   {
@@ -69,8 +72,7 @@ export const processesAround: readonly Row[] = [
     group: 'A',
     part: 'with all pipes',
     fault: 'a kid leaves a grandchild that holds its pipes',
-    inject:
-      'a foreign kid that starts sleep with orders, answers and output, and dies when ordered',
+    inject: 'a foreign kid that spawns sleep with all its pipes, and dies when ordered',
     needs: ['perl'],
     without: foreignKids,
     async run(bed) {
@@ -90,18 +92,18 @@ export const processesAround: readonly Row[] = [
   {
     number: 19,
     group: 'A',
-    fault: 'the pid of a dead kid is used again when its kill is due',
+    fault: 'the pid of a dead kid is reused before its kill timer fires',
     inject: 'ns_last_pid: a kid with connectionTimeout dies, a process of ours gets its pid',
     needs: ['root', 'next pid'],
-    // Whoever starts a process meanwhile gets a pid that others still have in mind.
+    // Setting ns_last_pid gives recently used pids to any process on the machine.
     alone: true,
     async run(bed) {
       const server = await bed.serve({ kids: 2, connectionTimeout: 1_500, stopTimeout: 500 })
       let canary: ChildProcess | undefined
       let begun = 0
-      // On a busy machine somebody else may be faster.
+      // On a busy machine, another process may take the pid first.
       for (let tries = 1; canary === undefined; tries++) {
-        assert.ok(tries <= 5, 'somebody else gets the pid each time')
+        assert.ok(tries <= 5, 'other processes keep taking the pid')
         const client = server.client('hold 60000')
         const { kids } = await server.statusIs(({ states }) => states.busy === 1, 'a busy kid')
         const { pid = 0, number } = kids.find(({ held }) => held === 1) ?? {}
@@ -115,7 +117,11 @@ export const processesAround: readonly Row[] = [
       bed.finally(() => canary.kill('SIGKILL'))
       await pass(Math.max(0, begun + 2_500 - performance.now()))
       await server.stop(false)
-      assert.equal(lookAt(canary.pid as number)?.state, 'S', 'the process with that pid lives')
+      assert.equal(
+        lookAt(canary.pid as number)?.state,
+        'S',
+        'the process that reused the pid is still alive',
+      )
       const { counters } = server.end?.status ?? {}
       assert.deepEqual(counters?.kills, {})
     },
@@ -123,7 +129,7 @@ export const processesAround: readonly Row[] = [
   {
     number: 104,
     group: 'A',
-    fault: 'a kid leaves its parent dead processes that are no kids',
+    fault: 'a kid gives its parent zombie children that are not kids',
     inject: 'a foreign kid that starts 500 siblings (CLONE_PARENT), which exit',
     needs: ['python3'],
     without: foreignKids,
@@ -141,7 +147,7 @@ export const processesAround: readonly Row[] = [
   {
     number: 20,
     group: 'A',
-    fault: 'a process below the parent dies that is no kid',
+    fault: 'a child of the parent that is not a kid dies',
     inject: "sh -c 'sleep 60 & exec …': the parent inherits a child",
     quick: true,
     async run(bed) {
@@ -152,7 +158,7 @@ export const processesAround: readonly Row[] = [
         return server.kids.find((pid) => !own.includes(pid))
       }
       const child = foreign()
-      assert.ok(child, 'the parent has a child that is no kid')
+      assert.ok(child, 'the parent has a child that is not a kid')
       process.kill(child)
       await until(() => !isAlive(child), 'the foreign child to die')
       assert.equal(await server.client().ended, 'ok')

@@ -1,4 +1,7 @@
-/** Group G: upgrades under load, new parents that fail or are killed on the way, and bad configurations. */
+/**
+ * Group G: reloads and upgrades under load, new parents that fail or are killed, and invalid
+ * configurations.
+ */
 
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -11,17 +14,17 @@ import { ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 
-/** The matrix asks for 50, of which each costs the start of a server. */
+/** The fault matrix specifies 50, but each one costs a server start. */
 const times = 10
-/** A parent with two kids. */
+/** One parent and two kids. */
 const family = 3
 const own = readFileSync(new URL('../handler.js', import.meta.url), 'utf8')
 
-/** A server whose handler and pid file are the row's own. */
+/** Starts a server with its own copy of the handler and a pid file. */
 async function deploy(bed: Bed, ...args: string[]): Promise<Server> {
   writeFileSync(bed.path('h.mjs'), own)
   const files = ['--handler', bed.path('h.mjs'), '--pid-file', bed.path('pid')]
-  // A busy machine needs long to start a server under load.
+  // On a busy machine, starting a server under load is slow.
   return bed.command(['--kids', '2', '--ready-timeout', '1m', ...files, ...args])
 }
 
@@ -31,10 +34,10 @@ async function failsToUpgrade(bed: Bed, server: Server, old: number): Promise<vo
 }
 
 async function failsToChange(bed: Bed, server: Server, old: number): Promise<void> {
-  await until(() => bed.left().length === family, 'nothing of the new parent to be left')
+  await until(() => bed.left().length === family, 'all processes of the new parent to exit')
   assert.equal(server.pid, old)
   assert.equal(pidIn(bed.path('pid')), old)
-  assert.ok(!existsSync(bed.path('pid.old')), 'the pid file has its name again')
+  assert.ok(!existsSync(bed.path('pid.old')), 'the pid file has been renamed back')
   assert.equal(await server.client().ended, 'ok')
 }
 
@@ -45,7 +48,7 @@ export const restarts: readonly Row[] = [
       group: 'G',
       part: change,
       fault: `${times} reloads or upgrades in a row under load`,
-      inject: 'HUP or USR2, each once the one before has been completed; 64 clients all the while',
+      inject: 'HUP or USR2, each after the previous one has completed, with 64 concurrent clients',
       repeats: 2,
       without: ownChanges,
       async run(bed) {
@@ -100,9 +103,9 @@ export const restarts: readonly Row[] = [
   {
     number: 74,
     group: 'G',
-    part: 'the new one',
+    part: 'the new parent',
     fault: 'a parent is killed in the middle of an upgrade',
-    inject: 'SIGKILL to the new parent, at a moment that the seed chooses',
+    inject: 'SIGKILL to the new parent at a random moment',
     without: ownChanges,
     async run(bed) {
       const server = await deploy(bed)
@@ -110,13 +113,13 @@ export const restarts: readonly Row[] = [
       server.signal('SIGUSR2')
       const heir = await heirOf(old)
       await pass(bed.between(0, 30) * 10)
-      // As long as it is not ready the old one stays; afterwards nobody does.
+      // The old parent stays only until the new one is ready. A kill after that leaves no server.
       const wasReady = server.lines(/^ready: /).length > 1
       if (wasReady) return endOf(bed, server)
       await signal(heir, 'SIGKILL')
       await until(
         () => server.lines(/^upgrade failed: /).length > 0 || !isAlive(old),
-        'the old parent to go on or to end',
+        'the old parent to continue or exit',
       )
       if (!isAlive(old)) return nobodyIsLeft(bed)
       await failsToUpgrade(bed, server, old)
@@ -125,9 +128,9 @@ export const restarts: readonly Row[] = [
   {
     number: 74,
     group: 'G',
-    part: 'the old one',
+    part: 'the old parent',
     fault: 'a parent is killed in the middle of an upgrade',
-    inject: 'SIGKILL to the old parent, at a moment that the seed chooses',
+    inject: 'SIGKILL to the old parent at a random moment',
     without: ownChanges,
     async run(bed) {
       writeFileSync(bed.path('h.mjs'), own)
@@ -140,7 +143,7 @@ export const restarts: readonly Row[] = [
       await pass(bed.between(0, 30) * 10)
       if (isAlive(old)) await signal(old, 'SIGKILL')
       await until(() => !kids.some(isAlive), 'the old kids to be gone')
-      // Either the new one has come up and serves, or it has ended.
+      // The new parent must either come up and serve, or exit.
       await until(
         () => !isAlive(heir) || server.lines(/^ready: /).length > 1,
         'the new parent to be ready or to end',
@@ -152,8 +155,8 @@ export const restarts: readonly Row[] = [
   {
     number: 75,
     group: 'G',
-    fault: 'HUP with a configuration that is wrong',
-    inject: 'an option out of range, then no JSON, then no file',
+    fault: 'HUP with an invalid configuration',
+    inject: 'an option out of range, then invalid JSON',
     without: {
       ...ownChanges,
       TLS: 'its options are in a file',
@@ -179,7 +182,7 @@ export const restarts: readonly Row[] = [
   },
 ]
 
-/** A new parent serves, and the old one is gone. */
+/** Asserts that only the new parent and its kids are left and that they serve, then stops them. */
 async function endOf(bed: Bed, server: Server): Promise<void> {
   await until(() => bed.left().length === family, 'one parent and its kids')
   assert.equal(await server.client().ended, 'ok')
@@ -187,5 +190,5 @@ async function endOf(bed: Bed, server: Server): Promise<void> {
 }
 
 async function nobodyIsLeft(bed: Bed): Promise<void> {
-  await until(() => bed.left().length === 0, 'nobody to be left')
+  await until(() => bed.left().length === 0, 'all processes to exit')
 }

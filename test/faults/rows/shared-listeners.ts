@@ -1,4 +1,4 @@
-/** Group C: kids that do something to the listener that all share. */
+/** Group C: kids that tamper with the shared listener. */
 
 import assert from 'node:assert/strict'
 import { freePort } from '../../harness/places.js'
@@ -10,9 +10,9 @@ import type { BuiltRow, Row } from '../row.js'
 
 interface Change {
   readonly number: number
-  /** What the handler does to the listener: see meddle.js. */
+  /** The tampering actions: see meddle.js. */
   readonly how: string
-  /** How the log calls it. */
+  /** How the log describes the change. */
   readonly said: string
   readonly where?: 'a port that was asked for' | 'a Unix socket'
 }
@@ -34,16 +34,19 @@ const changes: readonly Change[] = [
   },
 ]
 
-/** Under load a kid changes the listener: soon it is as it was, at the same place, and nobody is blamed. */
+/**
+ * A kid tampers with the listener under load. The parent must restore it at the same address, and
+ * kill no kid.
+ */
 function rowOf({ number, how, said, where }: Change): BuiltRow {
   const isUnix = where === 'a Unix socket'
-  const isOwn = 'a program may set its own listener so'
+  const isOwn = 'a program may configure its own listener this way'
   return {
     number,
     group: 'C',
     part: [how, where].filter(Boolean).join(', '),
-    fault: 'a kid changes the listener that all share',
-    inject: 'by a system call on the descriptor that it has of it',
+    fault: 'a kid tampers with the shared listener',
+    inject: "a system call on its copy of the listener's fd",
     quick: true,
     without: {
       ...(said === shut ? {} : { program: isOwn }),
@@ -69,18 +72,21 @@ function rowOf({ number, how, said, where }: Change): BuiltRow {
       bed.figures['a changed listener is put right after'] = performance.now() - begun
       if (isUnix) {
         await server.logged(/^listening again at unix:.* failed with EINVAL/)
-        assert.equal(await server.ended, 1, 'it cannot be put right: the server stops')
+        assert.equal(await server.ended, 1, 'the listener cannot be restored, so the server stops')
       } else await server.servesAgain(10_000)
       const { ok, dropped, ...others } = await traffic.stop()
-      assert.equal(others.eof, 0, 'nobody is let in and sent away without a word')
-      bed.excuse(others.rst + others.refused + others.timeout, 'nobody listened, or it was reset')
+      assert.equal(others.eof, 0, 'no client is accepted and closed without a response')
+      bed.excuse(
+        others.rst + others.refused + others.timeout,
+        'the listener was down, or its backlog was reset',
+      )
       if (isUnix) return
       assert.deepEqual(server.address(), address)
-      // More than a queue of none takes.
+      // More clients than a backlog of 0 would admit.
       const clients = Array.from({ length: 20 }, () => server.client())
       for (const client of clients) assert.equal(await client.ended, 'ok')
       const { counters } = await server.status()
-      assert.deepEqual([counters.meddled, counters.kills], [1, {}], 'nobody is blamed')
+      assert.deepEqual([counters.meddled, counters.kills], [1, {}], 'no kid is killed')
     },
   }
 }
@@ -95,7 +101,7 @@ export const sharedListeners: readonly Row[] = [
     number: 40,
     group: 'C',
     fault: 'a kid accepts without an order',
-    inject: 'a kid that takes whoever comes, every half millisecond, and serves them',
+    inject: 'a kid that polls accept every half millisecond, and serves what it gets',
     needs: ['perl'],
     without: { ...foreignKids, ...sameKids },
     async run(bed) {
@@ -113,7 +119,7 @@ export const sharedListeners: readonly Row[] = [
     number: 41,
     group: 'C',
     fault: 'a kid closes its copy of the listener',
-    inject: 'close(3), and EBADF is its answer',
+    inject: 'close(3), after which it replies with EBADF',
     needs: ['perl'],
     without: { ...foreignKids, ...sameKids },
     async run(bed) {
@@ -127,18 +133,25 @@ export const sharedListeners: readonly Row[] = [
   {
     number: 42,
     group: 'C',
-    fault: 'a kid holds what it has accepted for ever',
-    inject: 'a handler that is not heard of again, with one slot and with several',
+    fault: 'a kid holds a connection forever',
+    inject: 'a handler that never responds, with one slot and with several',
     async run(bed) {
       for (const slots of [1, 3]) {
         const server = await bed.serve({ kids: 2, slots, connectionTimeout: 500 })
         const held = server.client('never')
-        await server.statusIs(({ counters }) => counters.accepted === 1, 'it to be held')
+        await server.statusIs(
+          ({ counters }) => counters.accepted === 1,
+          'the connection to be accepted',
+        )
         assert.equal(await server.client().ended, 'ok', 'others are served')
         const end = await held.ended
         assert.ok(['rst', 'eof'].includes(end), end)
-        const { counters } = await server.statusIs(({ counters }) => counters.held === 0, 'its end')
-        // With one slot the parent kills the kid; with several the kid closes the socket, and says that it is done.
+        const { counters } = await server.statusIs(
+          ({ counters }) => counters.held === 0,
+          'the connection to end',
+        )
+        // With one slot the parent kills the kid. With several, the kid closes the socket and
+        // reports it as done.
         if (slots === 1) assert.equal(counters.kills['connection timeout'], 1)
         else bed.excuse(1, 'connectionTimeout: closed by the kid, and counted as done')
       }

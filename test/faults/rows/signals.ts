@@ -1,4 +1,4 @@
-/** Group F: stops under load, storms of signals, parents that are killed, and standard error that nobody reads. */
+/** Group F: stops under load, signal storms, killed parents, and a stderr without a reader. */
 
 import assert from 'node:assert/strict'
 import { signals as known } from '../../../src/features/service/meaning.js'
@@ -11,9 +11,9 @@ import type { Row } from '../row.js'
 import type { Server } from '../server.js'
 
 const all = [...known, 'SIGCHLD'] as const
-assert.equal(all.length, 10, 'ten signals, as the rows say')
+assert.equal(all.length, 10, 'the row titles assume ten signals')
 
-/** Signals a parent that may have gone in the meantime. */
+/** Sends a signal, and ignores ESRCH if the process has already exited. */
 function send(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name)
@@ -22,16 +22,19 @@ function send(pid: number, name: NodeJS.Signals): void {
   }
 }
 
-/** Asks whoever is the parent to end until nobody is left: a new one may have come up only now. */
+/**
+ * Sends SIGTERM to the current parent until no process is left, because a new parent may just have
+ * come up.
+ */
 async function endAll(bed: Bed, server: Server): Promise<void> {
   for (let i = 0; i < 40 && bed.left().length > 0; i++) {
     send(server.pid, 'SIGTERM')
     await until(() => bed.left().length === 0, 'all to end', 1_000).catch(() => {})
   }
-  assert.deepEqual(bed.left(), [], 'nobody is left')
+  assert.deepEqual(bed.left(), [], 'no process is left')
 }
 
-/** Whom the handler has begun to serve. */
+/** The ids of the clients that the handler has started to serve. */
 function served(bed: Bed): Set<number> {
   return new Set(bed.begun().map(([id]) => id))
 }
@@ -40,7 +43,7 @@ export const signals: readonly Row[] = [
   {
     number: 62,
     group: 'F',
-    fault: 'TERM while kids are busy and others wait',
+    fault: 'TERM while kids are busy and clients are waiting',
     inject: '8 clients at a time, 20 ms each; TERM after ten have been served',
     async run(bed) {
       const server = await bed.command(['--kids', '3'])
@@ -56,7 +59,7 @@ export const signals: readonly Row[] = [
           if (end === 'ok') continue
           assert.ok(!wasQueued, `a client that was queued before the stop ended with ${end}`)
           assert.ok(!served(bed).has(client.id), `a client that was accepted ended with ${end}`)
-          bed.excuse(1, 'it came after the stop had begun')
+          bed.excuse(1, 'the client connected after the stop began')
           return
         }
       }
@@ -68,14 +71,17 @@ export const signals: readonly Row[] = [
       assert.equal(await server.ended, 0)
       const ends = await Promise.all(clients.map(({ ended }) => ended))
       const refused = ends.indexOf('refused')
-      assert.ok(refused < 0 || !ends.slice(refused).includes('ok'), 'nobody is served after that')
+      assert.ok(
+        refused < 0 || !ends.slice(refused).includes('ok'),
+        'no client is served after the first refusal',
+      )
     },
   },
   {
     number: 63,
     group: 'F',
-    fault: 'three signals in a row, any three',
-    inject: 'four triples out of ten signals drawn by the seed; all 1000 in test/core/signals',
+    fault: 'any three signals in a row',
+    inject: 'four random triples of ten signals; test/core/signals covers all 1000',
     without: ownChanges,
     async run(bed) {
       for (let i = 0; i < 4; i++) {
@@ -105,8 +111,8 @@ export const signals: readonly Row[] = [
       }
       await server.logged(/^reloaded: /)
       most = Math.max(most, server.kids.length)
-      // A launcher may be seen for a moment beside the kid that it becomes.
-      assert.ok(most <= 5, `at most twice as many kids, and one on its way: ${most}`)
+      // A launcher process may briefly show up next to the kid that it becomes.
+      assert.ok(most <= 5, `at most twice the pool size, plus one that is starting: ${most}`)
       const generations = () => server.lines(/^reloads: /).length
       await until(
         () => server.lines(/^reloaded: /).length === generations() && server.kids.length === 2,
@@ -120,7 +126,7 @@ export const signals: readonly Row[] = [
   {
     number: 65,
     group: 'F',
-    fault: 'TERM at any moment of the start',
+    fault: 'TERM at any moment during startup',
     inject: 'kill, 0 to 500 ms after the start, five times',
     quick: true,
     repeats: 20,
@@ -128,14 +134,14 @@ export const signals: readonly Row[] = [
     async run(bed) {
       const starts = Array.from({ length: 5 }, async (_, i) => {
         await pass(i * 20)
-        // Before Node.js is up, nobody is there yet who could handle a signal.
+        // Until Node.js has started there is no signal handler, so SIGTERM kills the process.
         const server = bed.launch({ args: ['--kids', '2'], mayEnd: [0, 'SIGTERM'] })
         await pass(bed.between(0, 100) * 5)
         send(server.process.pid as number, 'SIGTERM')
         await server.ended
       })
       await Promise.all(starts)
-      await until(() => bed.left().length === 0, 'nobody to be left')
+      await until(() => bed.left().length === 0, 'all processes to exit')
     },
   },
   {
@@ -143,7 +149,7 @@ export const signals: readonly Row[] = [
     group: 'F',
     fault: 'the parent is killed under load',
     inject: 'SIGKILL while kids are idle, busy, and in an endless loop; then a new start',
-    without: { ...sameKids, upgrade: 'rows 74 are about that' },
+    without: { ...sameKids, upgrade: 'covered by row 74' },
     async run(bed) {
       const listen = ['--listen', `unix:${bed.path('s')}`, '--kids', '4']
       const server = await bed.command(listen, { mayEnd: ['SIGKILL'] })
@@ -159,7 +165,7 @@ export const signals: readonly Row[] = [
         const end = await client.ended
         assert.ok(['rst', 'eof'].includes(end), `a client ended with ${end}`)
       }
-      bed.excuse(clients.length, 'nobody is left to count them')
+      bed.excuse(clients.length, 'the parent is dead and cannot count them')
       const next = await bed.command(listen)
       assert.equal(await next.client().ended, 'ok')
     },
@@ -167,7 +173,7 @@ export const signals: readonly Row[] = [
   {
     number: 69,
     group: 'F',
-    fault: 'nobody reads standard error any more',
+    fault: 'the reader of stderr goes away',
     inject: 'the reading end is closed; then clients, and a kid that is killed',
     without: unheard,
     async run(bed) {
@@ -184,14 +190,14 @@ export const signals: readonly Row[] = [
     number: 70,
     group: 'F',
     fault: 'the terminal hangs up',
-    inject: 'HUP to the parent and all its kids at once, and nobody reads standard error',
+    inject: 'HUP to the parent and all its kids at once, with stderr closed',
     without: unheard,
     async run(bed) {
       const server = await bed.command(['--kids', '2'])
       const parent = server.pid
       const kids = server.kids
       const traffic = load(server, 2)
-      // What a terminal sends to all of its processes: kids go on as if nothing was.
+      // The signals that a terminal sends to its whole process group. Kids must ignore them.
       for (const name of ['SIGINT', 'SIGHUP', 'SIGWINCH'] as const) {
         for (const pid of kids) send(pid, name)
       }
@@ -199,7 +205,7 @@ export const signals: readonly Row[] = [
       assert.deepEqual(server.kids, kids)
       server.process.stderr?.destroy()
       for (const pid of [parent, ...kids]) send(pid, 'SIGHUP')
-      // Kids ignore it, for the parent it is a reload as any.
+      // Kids ignore SIGHUP, and the parent does a normal reload.
       await until(() => !kids.some(isAlive) && server.kids.length === 2, 'new kids', 20_000)
       await traffic.servedAll(0)
       assert.ok(isAlive(parent), 'the parent lives')

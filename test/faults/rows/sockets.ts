@@ -1,4 +1,4 @@
-/** Group G: Unix sockets whose path is taken, wanted by many, or loses its file. */
+/** Group G: Unix socket paths that are taken, contended, or unlinked. */
 
 import assert from 'node:assert/strict'
 import {
@@ -17,15 +17,18 @@ import { changes } from '../meanwhile.js'
 import { neverStarts, ownChanges } from '../reasons.js'
 import type { Row } from '../row.js'
 
-/** How many start at once: the matrix asks for 50, of which each takes half a second of a processor. */
+/**
+ * The number of concurrent starts. The fault matrix specifies 50, but each takes half a second of
+ * CPU.
+ */
 const racers = 6
 
 export const sockets: readonly Row[] = [
   {
     number: 79,
     group: 'G',
-    fault: 'many start at once on the same Unix path',
-    inject: `${racers} starts at once, on a path that a dead server has left`,
+    fault: 'several servers start at once on the same Unix socket path',
+    inject: `${racers} concurrent starts, on a path that a dead server left behind`,
     repeats: 5,
     async run(bed) {
       const path = bed.path('s')
@@ -42,7 +45,7 @@ export const sockets: readonly Row[] = [
         )
       await until(decided, 'all to be ready or to have ended', 60_000)
       const winners = all.filter(({ exit }) => exit === undefined)
-      assert.equal(winners.length, 1, 'one wins')
+      assert.equal(winners.length, 1, 'exactly one server gets the path')
       assert.equal(await winners[0]?.client().ended, 'ok')
     },
   },
@@ -60,7 +63,7 @@ export const sockets: readonly Row[] = [
       await bed.refused(listen, [4], /cannot listen/)
       assert.ok(
         lstatSync(path).isSymbolicLink() && !existsSync(left),
-        'the link is there, and what it leads to is not',
+        'the symlink still exists, and its target was not created',
       )
       rmSync(path)
       writeFileSync(path, 'precious')
@@ -81,7 +84,7 @@ export const sockets: readonly Row[] = [
   {
     number: 81,
     group: 'G',
-    fault: 'something else has the path of the socket when the server stops',
+    fault: "the socket's path has been replaced when the server stops",
     inject: 'the socket renamed away, and a file in its place',
     async run(bed) {
       const path = bed.path('s')
@@ -98,7 +101,7 @@ export const sockets: readonly Row[] = [
       number: 120,
       group: 'G',
       part: change,
-      fault: 'somebody removes the file of the socket',
+      fault: 'the socket file is removed',
       inject: 'rm while a client is served and another waits; then HUP or USR2',
       without: ownChanges,
       async run(bed) {
@@ -109,7 +112,7 @@ export const sockets: readonly Row[] = [
         const server = await bed.command(['--listen', `unix:${path}`, ...flags])
         const [old = 0] = server.kids
         const held = server.client('keep')
-        await until(() => bed.begun().length > 0, 'it to be held')
+        await until(() => bed.begun().length > 0, 'the connection to be accepted')
         const waiting = server.client()
         await waiting.connected
         rmSync(path)
@@ -118,7 +121,11 @@ export const sockets: readonly Row[] = [
         bed.excuse(1, 'there is no file')
         server.signal(changes[change].signal)
         held.release()
-        assert.equal(await waiting.servedBy(), old, 'who waited at the old one is served there')
+        assert.equal(
+          await waiting.servedBy(),
+          old,
+          'the old kid serves the client that waited at the old socket',
+        )
         await until(() => existsSync(path) && !isAlive(old), 'another socket and another kid')
         if (change === 'reload') {
           rmSync(path)
@@ -134,12 +141,12 @@ export const sockets: readonly Row[] = [
         const last = server.client('keep')
         await until(() => bed.begun().length === 3, 'a client')
         server.signal('SIGTERM')
-        // Longer than it takes to look for the file.
+        // Wait longer than the interval at which the parent checks for the file.
         await until(() => !existsSync(path), 'the file to go').then(() => pass(1_200))
         last.release()
         assert.equal(await last.ended, 'ok')
         await server.stop()
-        assert.equal(server.lines(gone).length, times, 'at a stop the file is not missed')
+        assert.equal(server.lines(gone).length, times, 'a stop does not report the file as missing')
       },
     }),
   ),

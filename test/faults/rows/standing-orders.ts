@@ -1,4 +1,7 @@
-/** Group A: what happens to a kid while it has a standing order, and to the connection that waits for it. */
+/**
+ * Group A: faults that hit a kid with a standing order, and their effect on the connection that is
+ * waiting for it.
+ */
 
 import assert from 'node:assert/strict'
 import { signal } from '../../harness/processes.js'
@@ -8,9 +11,11 @@ import type { BuiltRow, Row } from '../row.js'
 import type { Server, Status } from '../server.js'
 import { tamper } from '../strace.js'
 
-const fault = 'something happens while a kid has a standing order'
+const fault = 'a fault hits a kid that has a standing order'
 
-/** One kid that is busy with `first` and has a standing order, for which `next` waits. */
+/**
+ * Starts one kid that is busy with `first` and has a standing order for the waiting client `next`.
+ */
 async function booked(bed: Bed, options: object = {}) {
   const server = await bed.serve({ kids: 1, ...options })
   const first = server.client('keep')
@@ -20,7 +25,7 @@ async function booked(bed: Bed, options: object = {}) {
   return { server, first, next, kid: kids[0]?.pid as number }
 }
 
-/** A row of this number. Then `next` was served, and nobody was blamed. */
+/** Builds a row that runs `act` against that setup, and then asserts that `next` is served. */
 function row(
   part: string,
   inject: string,
@@ -46,16 +51,17 @@ const isRenewed = ({ counters }: Status) => counters.deaths === 1
 
 export const standingOrders: readonly Row[] = [
   {
-    ...row('it dies', 'SIGKILL from outside', async ({ server, first, kid }) => {
+    ...row('the kid dies', 'SIGKILL from outside', async ({ server, first, kid }) => {
       await signal(kid, 'SIGKILL')
       assert.notEqual(await first.ended, 'ok')
-      // Whether it had accepted the second is not known, so that one counts too.
-      const { counters } = await server.statusIs(isRenewed, 'its death')
+      // The parent cannot know whether the kid had accepted the second client, so it counts as
+      // unanswered.
+      const { counters } = await server.statusIs(isRenewed, 'the kid to die')
       assert.deepEqual([counters.lost, counters.unanswered], [1, 1])
     }),
     quick: true,
   },
-  row('it is stopped', 'SIGSTOP, then one kid more', async ({ server, first, next, kid }) => {
+  row('the kid is stopped', 'SIGSTOP, then one kid more', async ({ server, first, next, kid }) => {
     await signal(kid, 'SIGSTOP')
     await server.ask('resize', 1)
     assert.equal(await next.ended, 'ok')
@@ -66,12 +72,12 @@ export const standingOrders: readonly Row[] = [
     await server.statusIs(({ kids }) => kids.every(({ booked }) => !booked), 'an answer')
     assert.deepEqual(await killsOf(server), {})
   }),
-  row('it leaves', 'SIGTERM to the kid', async ({ server, first, next, kid }) => {
+  row('the kid leaves', 'SIGTERM to the kid', async ({ server, first, next, kid }) => {
     await signal(kid, 'SIGTERM')
     assert.notEqual(await next.servedBy(), kid)
     first.release()
     assert.equal(await first.ended, 'ok')
-    const { counters } = await server.statusIs(isRenewed, 'its end')
+    const { counters } = await server.statusIs(isRenewed, 'the kid to exit')
     assert.deepEqual([counters.lost, counters.unanswered, counters.kills], [0, 0, {}])
   }),
   {
@@ -95,7 +101,7 @@ export const standingOrders: readonly Row[] = [
     number: 116,
     group: 'A',
     fault,
-    part: 'its accept fails and the listener rests',
+    part: 'accept fails and the listener backs off',
     inject: 'strace: ENFILE for that accept',
     needs: ['strace'],
     without: sameKids,
@@ -114,7 +120,7 @@ export const standingOrders: readonly Row[] = [
     number: 116,
     group: 'A',
     fault,
-    part: 'it is killed',
+    part: 'the kid is killed',
     inject: 'a connection that exceeds connectionTimeout',
     without: sameKids,
     async run(bed) {

@@ -1,4 +1,4 @@
-/** Group A: kids that are stopped, as by a debugger or a machine that has no time for them. */
+/** Group A: kids that are suspended, as by a debugger, or starved of CPU. */
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
@@ -9,12 +9,12 @@ import { isAlive, pass, signal } from '../../harness/processes.js'
 import { sameKids } from '../reasons.js'
 import type { BuiltRow, Row } from '../row.js'
 
-/** Whom the server has left, and what it may do about the others. */
+/** How many kids keep running, and which kills are expected among the stopped ones. */
 const crowds = [
   { part: 'all', spared: 0, options: { acceptTimeout: 2_000 }, kills: { 'accept timeout': 4 } },
   { part: 'all but one', spared: 1, options: { acceptTimeout: 20_000 }, kills: {} },
   {
-    part: 'all but one, in the classic round',
+    part: 'all but one, with one order at a time',
     spared: 1,
     options: { acceptTimeout: 500, maxOrders: 1, lateAfter: 'never' },
     kills: undefined,
@@ -25,7 +25,7 @@ export const stoppedKids: readonly Row[] = [
   {
     number: 5,
     group: 'A',
-    fault: 'a kid is stopped while it is idle, and ordered',
+    fault: 'an idle kid is stopped and then gets an order',
     inject: 'SIGSTOP to the only kid',
     quick: true,
     without: sameKids,
@@ -60,7 +60,7 @@ export const stoppedKids: readonly Row[] = [
   {
     number: 6,
     group: 'A',
-    part: 'without',
+    part: 'without connectionTimeout',
     fault: 'a kid is stopped while it is busy',
     inject: 'SIGSTOP while its handler holds a connection, SIGCONT 1.5 s later',
     without: sameKids,
@@ -70,7 +70,7 @@ export const stoppedKids: readonly Row[] = [
       const victim = await server.busyKid()
       await signal(victim, 'SIGSTOP')
       for (let i = 0; i < 5; i++) assert.equal(await server.client().ended, 'ok')
-      // Longer than acceptTimeout: it holds no order.
+      // Wait longer than acceptTimeout, which must not apply because the kid has no open order.
       await pass(1_500)
       const { counters, states } = await server.status()
       assert.deepEqual([counters.kills, states.busy], [{}, 1])
@@ -112,8 +112,8 @@ export const stoppedKids: readonly Row[] = [
       number: 118,
       group: 'A',
       part: `with ${Object.keys(limit)}`,
-      fault: 'a kid gets hardly any time of a processor',
-      inject: 'the least priority on the core of a process that computes for ever',
+      fault: 'a kid is starved of CPU',
+      inject: 'nice 19 on the same CPU as a busy-looping process',
       needs: ['root', 'taskset'],
       without: sameKids,
       async run(bed) {
@@ -124,13 +124,14 @@ export const stoppedKids: readonly Row[] = [
         bed.finally(() => busy.kill('SIGKILL'))
         await once(busy, 'spawn')
         execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', lastCore(), `${kid}`])
-        // From now on it gets a hundredth of this core.
+        // From now on the kid gets about 1 % of this CPU.
         setNice(kid, 19)
-        // Among several orders, one finds the kid when it has just used up its part.
+        // Send several orders, so that one arrives just after the kid has used up its time slice.
         for (const what of ['compute', '', '', '', '']) {
           assert.equal(await server.client(what).ended, 'ok')
         }
-        // On a busy machine even ten times as much may not be enough.
+        // On a busy machine even ten times the timeout may not be enough, so only check that no
+        // kill came early.
         for (const { at } of server.events('kill')) {
           const orders = server.events('order').filter((order) => order.at <= at)
           const lasted = at - Number(orders.at(-1)?.at)
@@ -143,14 +144,17 @@ export const stoppedKids: readonly Row[] = [
   ),
 ]
 
-/** A kid has a session of its own, and the kernel may share a core among sessions first. */
+/**
+ * Also sets the autogroup's nice value, because each kid has its own session and the kernel may
+ * divide CPU time among sessions first.
+ */
 function setNice(kid: number, nice: number): void {
   setPriority(kid, nice)
   const group = `/proc/${kid}/autogroup`
   if (existsSync(group)) writeFileSync(group, String(nice))
 }
 
-/** The last core that this process may use. */
+/** The last CPU that this process may run on. */
 function lastCore(): string {
   const status = readFileSync('/proc/self/status', 'latin1')
   return /^Cpus_allowed_list:.*?(\d+)$/m.exec(status)?.[1] ?? '0'

@@ -1,4 +1,7 @@
-/** Group B: what no table of lines has thought of. Kids say random things, to the reader and the core of a parent and to a real one. */
+/**
+ * Group B: protocol fuzzing, for what the hand-written cases miss. Kids send random lines to the
+ * parser and core, and to a real parent.
+ */
 
 import assert from 'node:assert/strict'
 import { LineSplitter } from '../../../src/protocol/line-splitter.js'
@@ -19,7 +22,9 @@ const frames = 10_000
 const hostileKids = 40
 const telling = Buffer.from(' \n\r\t\0-09')
 
-/** Kid 1 is the hostile one, in each state that a kid can be in; kid 2 behaves, and holds a connection. */
+/**
+ * Steps that put the hostile kid 1 into each possible state. Kid 2 behaves and holds a connection.
+ */
 const stages: readonly ((scene: Scene) => unknown)[] = [
   () => {},
   (scene) => scene.says(1, 'leaving tired'),
@@ -54,24 +59,27 @@ function sceneOf(random: Random): Scene {
   return scene
 }
 
-/** A stream, in pieces as reads may bring it. The scene itself judges each step; false if the kid was killed for it. */
+/**
+ * Feeds one random stream, split at random points. The Scene checks its invariants at each step.
+ * Returns false if the kid was killed.
+ */
 function survives(random: Random): boolean {
   const scene = sceneOf(random)
   let isTooLong = false
   const hear = (text: string) => {
     const status = parseStatus(text)
     if (typeof status === 'string') {
-      assert.match(status, /^[\x20-\x7e]*$/, 'what the log is told is printable')
+      assert.match(status, /^[\x20-\x7e]*$/, 'the error for the log is printable')
       return scene.says(1, text)
     }
-    assert.equal(formatStatus(status), `${text}\n`, 'nothing is read into a line')
+    assert.equal(formatStatus(status), `${text}\n`, 'the line round-trips through the parser')
     const kid = scene.kid(1)
     const isSafe = kid.stage === 'killed' || isLawful(kid, status)
     const other = structuredClone(scene.kid(2))
     const effects = scene.says(1, text)
-    assert.deepEqual(scene.kid(2), other, 'nobody else is concerned')
+    assert.deepEqual(scene.kid(2), other, 'the other kid is not affected')
     const isBlamed = effects.some((one) => one.type === 'kill' && one.reason === 'protocol')
-    assert.ok(!isSafe || !isBlamed, `${text} is lawful`)
+    assert.ok(!isSafe || !isBlamed, `${text} is legal, but the kid was killed`)
   }
   const lines = new LineSplitter(hear, () => {
     isTooLong = true
@@ -85,7 +93,7 @@ function survives(random: Random): boolean {
     if (random() < 0.3) scene.turn()
   }
   const isAlive = scene.kid(1).stage !== 'killed'
-  assert.ok(!isTooLong || !isAlive, 'a line that is too long kills')
+  assert.ok(!isTooLong || !isAlive, 'an overlong line kills the kid')
   scene.reaped(1)
   scene.turn()
   return isAlive
@@ -96,7 +104,7 @@ function pieceFor(scene: Scene, random: Random): string {
   const seq = (random() < 0.5 ? kid.order?.seq : undefined) ?? kid.holds[0]?.seq ?? 1
   if (random() < 0.03) return noise(random)
   if (random() < 0.05) return spoilt(`${line(random, seq)}\n`, random)
-  // Mostly what is lawful now, or no stream would get far.
+  // Prefer lines that are legal in the current state, or no stream would get far.
   for (let tries = 0; tries < 30 && kid.stage !== 'killed'; tries++) {
     const text = line(random, seq, 0)
     const status = parseStatus(text)
@@ -110,12 +118,16 @@ function spoilt(text: string, random: Random): string {
 }
 
 /**
- * It asks for no stop of the server, which would be obeyed. Nor does it say, by a lucky number, that it has accepted nothing
- * and then accept: nobody finds that out, and no counter has the client. `answer` knows the number.
+ * Lines that scripts must not send. A shutdown request would be obeyed. And a reply that happens to
+ * hit the right sequence number could report 0 before an accept, which the parent cannot detect or
+ * count. The `answer` command uses the real number.
  */
 const forbidden = /shutdown|^(accepted|failed) \d{1,8} /
 
-/** What becomes of a connection that was accepted. Whoever says done is believed: a client that was not served would be in no counter. */
+/**
+ * What a script does with an accepted connection. The parent trusts `done`, so a script never sends
+ * it for an unserved client, which no counter would record.
+ */
 const afterwards: readonly string[] = [
   ...['die', 'serve; say done SEQ 1', 'serve; say done SEQ 1; say done SEQ 1', 'say done SEQ 2'],
   ...['say park SEQ 1; say resume SEQ 1; serve; say done SEQ 1', 'say park SEQ 1; die'],
@@ -145,7 +157,7 @@ function scriptOf(random: Random): string {
   return [...up, `barrier ${hostileKids}`, ...deeds, end].join('; ')
 }
 
-const inProcess = 'it needs no server'
+const inProcess = 'the row needs no server'
 const withoutServer = {
   ...{ TLS: inProcess, program: inProcess, reload: inProcess, upgrade: inProcess },
 }
@@ -156,7 +168,7 @@ export const randomStreams: readonly Row[] = [
     group: 'B',
     part: 'to the core',
     fault: 'random lines and bytes',
-    inject: `${streams} streams, in every state of a kid; each line is judged a second time`,
+    inject: `${streams} streams, in every kid state; an independent model checks each line`,
     quick: true,
     without: withoutServer,
     async run(bed) {
@@ -170,7 +182,7 @@ export const randomStreams: readonly Row[] = [
     group: 'B',
     part: 'as messages',
     fault: 'random lines and bytes',
-    inject: `${frames} streams of frames that are spoilt`,
+    inject: `${frames} streams of corrupted frames`,
     quick: true,
     without: withoutServer,
     run: async (bed) => void mutate(bed.seed, frames),
@@ -178,12 +190,12 @@ export const randomStreams: readonly Row[] = [
   {
     number: 22,
     group: 'B',
-    part: 'to a parent that serves',
+    part: 'to a running parent',
     fault: 'random lines and bytes',
-    inject: '40 kids, each with a script of its own, beside two that behave',
+    inject: '40 kids with random scripts, and two that behave',
     needs: ['perl'],
     quick: true,
-    without: { ...foreignKids, ...sameKids, upgrade: 'its kids are to play once' },
+    without: { ...foreignKids, ...sameKids, upgrade: 'each script must run only once' },
     run: playAtRandom,
   },
 ]
@@ -193,7 +205,7 @@ async function playAtRandom(bed: Bed): Promise<void> {
   const server = await bed.serve({
     ...played(bed, [undefined, undefined, ...hostile]),
     kids: hostile.length + 2,
-    // Whoever was idle longest is next, so that nobody who only lingers is forgotten.
+    // Order the longest-idle kid first, so that kids that only linger also get an order.
     pick: 'fair',
     acceptTimeout: 2_000,
     connectionTimeout: 1_000,
@@ -208,6 +220,6 @@ async function playAtRandom(bed: Bed): Promise<void> {
   }
   assert.deepEqual(await lasting(goOn, 60_000), [], 'all hostile kids have gone')
   const { counters, stalls } = await server.status()
-  assert.ok((counters.kills.protocol ?? 0) >= 5, 'many were killed for what they said')
-  assert.ok(stalls.largest < 200, `the loop was held up for ${stalls.largest} ms`)
+  assert.ok((counters.kills.protocol ?? 0) >= 5, 'several kids were killed for protocol violations')
+  assert.ok(stalls.largest < 200, `the event loop stalled for ${stalls.largest} ms`)
 }

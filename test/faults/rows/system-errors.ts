@@ -1,4 +1,4 @@
-/** Group D: system calls fail, or take long, that are not about one connection. */
+/** Group D: failing or slow system calls that affect more than one connection. */
 
 import assert from 'node:assert/strict'
 import { pass, signal, until } from '../../harness/processes.js'
@@ -11,7 +11,10 @@ import type { Server } from '../server.js'
 import { limitDescriptors } from '../shortage.js'
 import { tamper, tampered } from '../strace.js'
 
-/** The parent can spawn nobody for two seconds, in which a kid dies: the other serves on, and there are two again afterwards. */
+/**
+ * A kid dies while the parent cannot spawn. The other kid must keep serving, and the pool must
+ * recover afterwards.
+ */
 async function cannotSpawn(bed: Bed, prevent: (server: Server) => Promise<() => unknown>) {
   const server = await bed.serve({ kids: 2 })
   const allow = await prevent(server)
@@ -23,9 +26,9 @@ async function cannotSpawn(bed: Bed, prevent: (server: Server) => Promise<() => 
     for (let i = 0; i < 20; i++) assert.equal(await server.client().ended, 'ok')
     await pass(500)
     const more = server.log.filter(({ msg, time }) => failed.test(msg) && time > rests.time)
-    // One after each rest, of 1 s, 2 s and so on; and one if there is a reload.
+    // One attempt per backoff period (1 s, 2 s and so on), and one more if there is a reload.
     const most = Math.log2(1 + (Date.now() - rests.time) / 1_000) + 2
-    assert.ok(more.length <= most, `${more.length} more attempts while it rests`)
+    assert.ok(more.length <= most, `${more.length} more spawn attempts during the backoff`)
     assert.equal(server.kids.length, 1)
   } finally {
     await allow()
@@ -39,14 +42,15 @@ export const systemErrors: readonly Row[] = [
   {
     number: 46,
     group: 'D',
-    fault: 'the parent has no descriptor left to spawn with',
+    fault: 'the parent has no file descriptors left to spawn a kid',
     inject: 'prlimit --nofile on the parent, and a kid killed',
     needs: ['prlimit'],
     quick: true,
     repeats: 5,
     run: (bed) =>
       cannotSpawn(bed, async ({ pid, launch }) => {
-        // Whatever the parent opens to spawn may be what fails. With TLS that is more, and the dead kid leaves some.
+        // Vary which of the parent's opens fails. With TLS there are more, and the dead kid frees a
+        // few fds.
         return limitDescriptors(pid, bed.between(0, launch.secure ? 6 : 3))
       }),
   },
@@ -54,7 +58,7 @@ export const systemErrors: readonly Row[] = [
     number: 46,
     group: 'D',
     part: 'each in turn',
-    fault: 'the parent lacks any one of the descriptors that a reload needs',
+    fault: 'the parent runs out of file descriptors at each step of a reload',
     inject: 'prlimit --nofile on the parent, one more for each reload until one succeeds',
     needs: ['prlimit'],
     quick: true,
@@ -62,7 +66,7 @@ export const systemErrors: readonly Row[] = [
     async run(bed) {
       const server = await bed.serve({ kids: 1 })
       for (let spare = 0, isDone = false; !isDone; spare++) {
-        assert.ok(spare < 50, 'a reload succeeds in the end')
+        assert.ok(spare < 50, 'a reload eventually succeeds')
         const allow = limitDescriptors(server.pid, spare)
         const failure = await server.ask('reload').then(
           () => undefined,
@@ -80,7 +84,7 @@ export const systemErrors: readonly Row[] = [
       number: 48,
       group: 'D',
       part: error,
-      fault: 'what a kid holds is no listener any more',
+      fault: "a kid's listener fd is no longer a listener",
       inject: `strace: ${error} for every accept of one kid`,
       needs: ['strace'],
       without: sameKids,
@@ -88,10 +92,10 @@ export const systemErrors: readonly Row[] = [
         const server = await bed.serve({ kids: 2, pick: 'fair' })
         const victim = server.kids[0] as number
         await tamper(bed, victim, `accept4:error=${error}`)
-        // Whether the listener itself is to blame is found out with the next client.
+        // The parent needs another client to find out whether the listener itself is broken.
         const isGone = () => server.events('gone').some(({ pid }) => pid === victim)
         for (let i = 0; i < 4 || !isGone(); i++) {
-          assert.ok(i < 1_000, 'it is replaced')
+          assert.ok(i < 1_000, 'the kid is replaced')
           assert.equal(await server.client().ended, 'ok')
         }
         const { counters } = await server.status()
@@ -104,8 +108,8 @@ export const systemErrors: readonly Row[] = [
     number: 48,
     group: 'D',
     part: 'EINVAL in all kids',
-    fault: 'what a kid holds is no listener any more',
-    inject: 'strace: EINVAL for every accept of every kid there will be',
+    fault: "a kid's listener fd is no longer a listener",
+    inject: 'strace: EINVAL for every accept of every kid, including future ones',
     needs: ['strace'],
     without: neverServes,
     async run(bed) {
@@ -117,9 +121,9 @@ export const systemErrors: readonly Row[] = [
       const kills = server.events('kill')
       assert.ok(
         kills.every(({ reason }) => reason === 'bad listener'),
-        'all were killed for their listener',
+        'all kills have the reason bad listener',
       )
-      // As fast as kids come up, and no faster: each is ordered once.
+      // Each kid gets one order, so kills cannot be more frequent than kid startups.
       assert.ok(kills.length <= 22, `${kills.length} kills in 2 s`)
     },
   },
@@ -127,8 +131,8 @@ export const systemErrors: readonly Row[] = [
     number: 49,
     group: 'D',
     part: 'real',
-    fault: 'the system has no process to spare',
-    inject: 'a control group for the parent with pids.max=1, and a kid killed',
+    fault: 'the system has reached its process limit',
+    inject: 'a cgroup for the parent with pids.max=1, and a killed kid',
     needs: ['root', 'process groups'],
     repeats: 5,
     run: (bed) =>
@@ -141,7 +145,7 @@ export const systemErrors: readonly Row[] = [
     number: 49,
     group: 'D',
     part: 'injected',
-    fault: 'the system has no process to spare',
+    fault: 'the system has reached its process limit',
     inject: 'strace: EAGAIN for fork, vfork, clone and clone3 of the parent, and a kid killed',
     needs: ['strace'],
     repeats: 5,
@@ -155,7 +159,7 @@ export const systemErrors: readonly Row[] = [
     number: 50,
     group: 'D',
     part: 'signals',
-    fault: 'the poller of the parent is interrupted again and again',
+    fault: "the parent's epoll_wait is interrupted repeatedly",
     inject:
       'SIGUSR1 and SIGCHLD to the parent, a thousand a second, for 2 s and 100 clients at least',
     async run(bed) {
@@ -164,7 +168,7 @@ export const systemErrors: readonly Row[] = [
       const begun = performance.now()
       let sent = 0
       const storm = setInterval(() => {
-        // As many as are due by now, however late we are.
+        // Catch up on all signals that are due, even if this timer is late.
         for (; sent < performance.now() - begun; sent++) {
           server.signal('SIGUSR1')
           server.signal('SIGCHLD')
@@ -178,12 +182,13 @@ export const systemErrors: readonly Row[] = [
     number: 50,
     group: 'D',
     part: 'EINTR',
-    fault: 'the poller of the parent is interrupted again and again',
+    fault: "the parent's epoll_wait is interrupted repeatedly",
     inject: 'strace: EINTR for every second epoll_wait of the parent, 300 times',
     needs: ['strace'],
     async run(bed) {
       const server = await bed.serve({ kids: 2 })
-      // A last time: who lets go of strace within a call has it fail with ENOSYS, and Node.js does not stand that.
+      // Limit the injections: detaching strace during an injected call makes it fail with ENOSYS,
+      // which crashes Node.js.
       const calls = 'epoll_wait,epoll_pwait:error=EINTR:when=1..600+2'
       const trace = await tamper(bed, server.pid, calls)
       const clients = load(server, 4)
@@ -197,7 +202,7 @@ export const systemErrors: readonly Row[] = [
     number: 51,
     group: 'D',
     part: 'late',
-    fault: 'accept takes long',
+    fault: 'accept is slow',
     inject: 'strace: accept of every kid is delayed by 300 ms',
     needs: ['strace'],
     async run(bed) {
@@ -214,9 +219,8 @@ export const systemErrors: readonly Row[] = [
     number: 51,
     group: 'D',
     part: 'too long',
-    fault: 'accept takes long',
-    inject:
-      'strace: accept of one kid is delayed by 3 s, three times the acceptTimeout that is given',
+    fault: 'accept is slow',
+    inject: 'strace: accept of one kid is delayed by 3 s, three times acceptTimeout',
     needs: ['strace'],
     without: sameKids,
     async run(bed) {

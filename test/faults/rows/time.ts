@@ -1,4 +1,4 @@
-/** Group F: a parent that sleeps, with its kids or alone, and a clock that jumps. */
+/** Group F: a parent that is suspended, with or without its kids, and a wall clock that jumps. */
 
 import assert from 'node:assert/strict'
 import { readdirSync, writeFileSync } from 'node:fs'
@@ -8,7 +8,7 @@ import { load } from '../load.js'
 import { sameKids } from '../reasons.js'
 import type { Row } from '../row.js'
 
-/** All times that begin with a connection, in milliseconds; and how much longer than these the sleep lasts. */
+/** The value of acceptTimeout and connectionTimeout. The suspension lasts three times as long. */
 const timeout = 750
 const sleep = 3 * timeout
 
@@ -25,7 +25,7 @@ async function sleeps(bed: Bed, whole: boolean): Promise<void> {
   const asleep = whole ? [...kids, server.pid] : [server.pid]
   for (const pid of asleep) await signal(pid, 'SIGSTOP')
   await pass(sleep)
-  // The parent first: it must not judge those who have not run yet.
+  // Resume the parent first: it must not time out kids that have not run yet.
   for (const pid of asleep.reverse()) process.kill(pid, 'SIGCONT')
   const { counters } = await server.status()
   await server.statusIs((now) => now.counters.done > counters.done + 20, 'traffic again')
@@ -33,11 +33,14 @@ async function sleeps(bed: Bed, whole: boolean): Promise<void> {
   assert.deepEqual(server.events('kill'), [], 'no kid was killed')
   assert.deepEqual(server.kids.sort(), kids, 'the kids are the same')
   assert.equal(server.lines(/^goes on after [12]\.\d s: this process was suspended/).length, 1)
-  // The stall is what the row is about.
+  // The stall is deliberate here, so record the false kills instead.
   bed.figures['false kills'] = server.events('kill').length
 }
 
-/** The library that fakes the clock; its command would not let the time jump. */
+/**
+ * The path of libfaketime. It is preloaded directly, because the faketime command cannot make the
+ * time jump.
+ */
 function fakeClock(): string {
   for (const directory of readdirSync('/usr/lib', { withFileTypes: true })) {
     if (!directory.isDirectory()) continue
@@ -45,7 +48,7 @@ function fakeClock(): string {
     try {
       if (readdirSync(path).includes('libfaketimeMT.so.1')) return `${path}/libfaketimeMT.so.1`
     } catch {
-      // Not there, then.
+      // Not in this directory.
     }
   }
   throw new Error('faketime is there, and libfaketimeMT.so.1 is not')
@@ -55,7 +58,7 @@ export const time: readonly Row[] = [
   {
     number: 67,
     group: 'F',
-    fault: 'the parent is stopped for three times every timeout, and goes on',
+    fault: 'the parent is suspended for three times every timeout, then resumed',
     inject: 'SIGSTOP and SIGCONT under load',
     halts: true,
     without: sameKids,
@@ -64,7 +67,7 @@ export const time: readonly Row[] = [
   {
     number: 68,
     group: 'F',
-    fault: 'parent and kids are stopped for three times every timeout, and go on',
+    fault: 'the parent and its kids are suspended for three times every timeout, then resumed',
     inject: 'SIGSTOP and SIGCONT to all of them under load',
     halts: true,
     without: sameKids,
@@ -73,7 +76,7 @@ export const time: readonly Row[] = [
   {
     number: 71,
     group: 'F',
-    fault: 'the wall clock jumps an hour back and a day forth',
+    fault: 'the wall clock jumps back an hour and forward a day',
     inject: 'libfaketime in the parent and its kids, the monotonic clock left alone',
     needs: ['faketime'],
     without: sameKids,
@@ -97,7 +100,7 @@ export const time: readonly Row[] = [
       await traffic.servedAll(20)
       assert.deepEqual(server.lines(/^killed/), [])
       assert.deepEqual(server.kids.sort(), kids)
-      // Otherwise nothing has jumped.
+      // Verify that libfaketime really changed the parent's clock.
       writeFileSync(file, '+1d\n')
       await server.stop()
       const day = 86_400_000
