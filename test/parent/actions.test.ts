@@ -1,4 +1,4 @@
-/** What the parent does for the core: in which order others hear of it. */
+/** Tests how the parent performs the core's effects, and the order in which it reports them. */
 
 import { test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
@@ -9,7 +9,7 @@ import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
 import { realWorld, type World } from '../../src/parent/loop/world.js'
 import { lookAt, until } from '../harness/processes.js'
 
-test('if many kids are killed at once, and one dies before its turn, nobody hears of its end first', async (t) => {
+test('Actions: a deferred kill is reported before the exit, even if the kid dies first', async (t) => {
   const options = parseOptions({ kid: ['sleep', '60'] })
   const heard: string[] = []
   const pids = new Map<number, number>()
@@ -33,11 +33,11 @@ test('if many kids are killed at once, and one dies before its turn, nobody hear
   const actions = new Actions(commander, on, realWorld())
   const kids = [1, 2, 3, 4, 5, 6, 7, 8]
   for (const kid of kids) actions.perform({ type: 'spawn', kid, index: 0, generation: 1 })
-  // Whoever had no core is not blamed.
+  // CPU starvation is passed on to the core.
   Object.defineProperty(actions.processOf(1), 'starvation', { value: { next: () => 7 } })
   actions.noteStarving(1)
   t.strictSame(told, [{ type: 'starved', kid: 1, time: 7 }])
-  // Behind the poll of this turn. That of the next turn comes before the next kills.
+  // Continue after this turn's poll phase, so that the next poll comes before the deferred kills.
   await new Promise<void>((resolve) => setImmediate(resolve))
   const last = pids.get(8) as number
   process.kill(last, 'SIGKILL')
@@ -53,7 +53,7 @@ test('if many kids are killed at once, and one dies before its turn, nobody hear
   await actions.lastWords
 })
 
-test('a command that does not reach its kid is told, with the number of its order', async (t) => {
+test('Actions: a command that cannot be written is dispatched as unsent, with its order number', async (t) => {
   const told: unknown[] = []
   const commander = { listeners: [], tell: (event: unknown) => void told.push(event) }
   const on = { news: ({ type }: { type: string }) => void told.push(type) }
@@ -68,8 +68,8 @@ test('a command that does not reach its kid is told, with the number of its orde
   t.strictSame(told, [{ ...unsent, seq: 5 }, unsent])
 })
 
-// Each kill takes the kernel a while.
-test('of twelve kids that are killed at once, five die in a turn', async (t) => {
+// Each kill costs kernel time.
+test('Actions: twelve simultaneous kills are spread over turns, five at a time', async (t) => {
   const turns: (() => void)[] = []
   let killed = 0
   const actions = new Actions(

@@ -1,4 +1,7 @@
-/** Whatever a kid says, its parent handles it in time that grows with the length: no kid can hold up the others. */
+/**
+ * Tests that the parent handles any input from a kid in linear time, so that no kid can delay the
+ * others.
+ */
 
 import { test } from 'tap'
 import { encodeFrame, FrameReader } from '../../src/features/messages/ipc/frames.js'
@@ -13,20 +16,20 @@ import { LineSplitter } from '../../src/protocol/line-splitter.js'
 import { parseStatus } from '../../src/protocol/statuses.js'
 import { openPipe, write } from '../../src/system/descriptors.js'
 
-/** What a kid may repeat to make its parent work. */
+/** Strings that a kid might repeat to make its parent work hard. */
 const pieces = [
   ...['x', '\n', ' ', '\t', '\\', '"', '\xff', '\xff\n', '\x1b[2J', '\xe2\x80\x8b', '9', '{"'],
   ...['x'.repeat(4_095), `${'x'.repeat(4_095)}\n`, `${'x'.repeat(62)}\n`, 'done 1 1\n'],
   ...['Debugger listening on ws://127.0.0.1:', 'Debugger listening on ', 'file:///%2f\n', '/../'],
 ]
 
-/** How the parent takes what comes, by the way on which it comes. */
+/** How the parent processes the input of each channel. */
 const ways: Readonly<Record<string, (text: string) => unknown>> = {
   'the status pipe': (text) => {
     for (const line of text.split('\n')) parseStatus(line)
     new LineSplitter(parseStatus, () => {}).feed(Buffer.from(text, 'latin1'))
   },
-  // What needs no mending is passed on as it is.
+  // Start with a control character, because clean input skips the sanitizer.
   'the pipe of the access log': (text) =>
     readLines(() => {}).bytes(Buffer.from(`\x01${text}\n`, 'latin1')),
   'the pipe of loaded files': (text) =>
@@ -59,7 +62,7 @@ const ways: Readonly<Record<string, (text: string) => unknown>> = {
   },
 }
 
-/** The least CPU time that it takes, in milliseconds. */
+/** The minimum CPU time of five runs, in milliseconds. */
 async function costOf(work: () => unknown): Promise<number> {
   let least = Infinity
   for (let time = 0; time < 5; time++) {
@@ -71,13 +74,13 @@ async function costOf(work: () => unknown): Promise<number> {
   return least
 }
 
-/** Less than this many milliseconds cannot be measured well. */
+/** Shorter times cannot be measured reliably. */
 const leastCost = 2
-/** What a full pipe may cost, in milliseconds, on a slow machine. */
+/** The allowed cost of a full pipe on a slow machine. */
 const mostCost = 150
 
 for (const [way, take] of Object.entries(ways)) {
-  test(`${way}: eight times as much costs less than 20 times as much, and a full pipe little`, async (t) => {
+  test(`cost of ${way}: 8 times the input takes less than 20 times as long, and a full pipe is cheap`, async (t) => {
     for (const piece of pieces) {
       const costs: number[] = []
       for (const length of [1_000, 8_000, 64_000]) {

@@ -1,4 +1,4 @@
-/** What kids write: whole lines, with control characters escaped, and none dropped. */
+/** Tests the output of kids: complete lines, escaped control characters, and no dropped lines. */
 
 import { once } from 'node:events'
 import { createWriteStream, openSync, type WriteStream, writeSync } from 'node:fs'
@@ -10,11 +10,13 @@ import { outputLine } from '../../src/parent/news/log-lines.js'
 import { openPipe } from '../../src/system/descriptors.js'
 import { until } from '../harness/processes.js'
 
-/** A kid that is up if it is not `pending`, and what of its words is passed on. */
+/**
+ * The output pipes of a fake kid, which is up unless `pending`, and the lines that are forwarded.
+ */
 function listening(t: Test, pending = false) {
   const lines: OutputLine[] = []
   const output = new KidOutput((line) => lines.push(line), openPipe)
-  // Its own descriptors, as a kid has them.
+  // Duplicate the fds, as spawning a kid would.
   const [stdout, stderr] = output.kidFds.map((fd) =>
     createWriteStream('', { fd: openSync(`/dev/fd/${fd}`, 'w') }),
   ) as [WriteStream, WriteStream]
@@ -24,7 +26,7 @@ function listening(t: Test, pending = false) {
   return { lines, texts: () => lines.map(({ text }) => text), output, stdout, stderr }
 }
 
-test('lines are passed on whole, however they come', async (t) => {
+test('KidOutput: forwards complete lines, however they are split', async (t) => {
   const { lines, stdout, stderr, output } = listening(t)
   stdout.write('on')
   stdout.write('e\ntw')
@@ -41,7 +43,7 @@ test('lines are passed on whole, however they come', async (t) => {
   t.strictSame(of('stderr'), [{ stream: 'stderr', text: 'other' }])
 })
 
-test('control characters are escaped, but tabs and printable Unicode stay', async (t) => {
+test('KidOutput: escapes control characters, but keeps tabs and printable Unicode', async (t) => {
   const { texts, stdout, stderr, output } = listening(t)
   const printable = '⚠️ 👩‍👩‍👧 1️⃣ 🏴󠁧󠁢󠁳󠁣󠁴󠁿 می\u200cخواهم 1\u200f/2 soft\u00ad äß€漢🙂'
   for (const byte of [...Buffer.from('ü€\n'), 0xff, 0x0a]) stdout.write(Buffer.of(byte))
@@ -59,7 +61,7 @@ test('control characters are escaped, but tabs and printable Unicode stay', asyn
   ])
 })
 
-test('colors are kept for a terminal and stripped elsewhere, also in JSON records', async (t) => {
+test('KidOutput: keeps colors for a terminal and strips them elsewhere, also in JSON records', async (t) => {
   const { lines, stdout, stderr } = listening(t)
   const colored = '\x1b[32mup\x1b[39m \x1b[38;5;3m+2ms\x1b[m'
   const record = JSON.stringify({ level: '\x1b[32minfo\x1b[39m', message: colored })
@@ -71,7 +73,7 @@ test('colors are kept for a terminal and stripped elsewhere, also in JSON record
   t.strictSame(logged(true), [`${colored}\\x1b[H`, colored])
 })
 
-test('a line is whole up to 1 MB, and binary data is cut sooner', async (t) => {
+test('KidOutput: keeps a line of up to 1 MB whole, and truncates binary data sooner', async (t) => {
   const { texts, stdout, stderr } = listening(t)
   const longest = 'x'.repeat(maxLineBytes)
   stdout.end(`${longest}\n${longest}more\n${'\0'.repeat(20_000)}\nnext\n`)
@@ -84,7 +86,7 @@ test('a line is whole up to 1 MB, and binary data is cut sooner', async (t) => {
   t.equal(next, 'next')
 })
 
-test('a flood loses no line, and does not keep another kid from being read', async (t) => {
+test('KidOutput: a flood loses no line, and does not starve another kid', async (t) => {
   const flooder = listening(t)
   const other = listening(t)
   flooder.stdout.end('x\n'.repeat(300_000))
@@ -97,7 +99,7 @@ test('a flood loses no line, and does not keep another kid from being read', asy
   await until(() => flooder.lines.length === 300_000, 'every line of the flood')
 })
 
-test("before a kid is up its lines are passed on, but preforkd's failure report is held", async (t) => {
+test("KidOutput: before a kid is up, forwards its lines but holds preforkd's failure report", async (t) => {
   const { texts, output, stdout, stderr } = listening(t, true)
   const own = Array.from({ length: 60 }, (_, i) => `line ${i}`)
   const report = ['preforkd kid: it failed', '    at main (/app.js:1:1)']
@@ -119,13 +121,13 @@ function logging(options = {}) {
   return { said, log: pino({ level: 'trace', ...options }, { write }) }
 }
 
-/** Logs what a kid has written, as a server does. */
+/** Logs a line of a kid's output, as a server does. */
 function write(log: Logger, kid: number, stream: OutputLine['stream'], text: string): void {
   const [level, fields, message] = outputLine(kid, { stream, text })
   log[level](fields, message)
 }
 
-test('in the log a line has its kid and stream, and a record of its own logger its level', async (t) => {
+test('kid output in the log: has the kid and stream, and a pino record keeps its level', async (t) => {
   const { said, log } = logging({ base: null, timestamp: false })
   write(log, 3, 'stdout', 'hello')
   write(log, 3, 'stderr', 'oh')
@@ -153,7 +155,7 @@ test('in the log a line has its kid and stream, and a record of its own logger i
   ])
 })
 
-test('the records of other loggers keep their fields, and none that was seen vanishes', async (t) => {
+test("kid output in the log: other loggers' records keep their fields, and at least the stream's level", async (t) => {
   const of = (text: string, stream: OutputLine['stream'] = 'stdout') =>
     outputLine(1, { stream, text }).map((part) =>
       typeof part === 'object' ? (part as { order?: number }).order : part,
@@ -169,7 +171,7 @@ test('the records of other loggers keep their fields, and none that was seen van
   t.strictSame(of(other), ['info', undefined, other])
 })
 
-test('on a terminal the line of a kid begins with its number', async (t) => {
+test("kid output on a terminal: starts with the kid's number", async (t) => {
   const { said, log } = logging()
   log.error({ kid: 1 }, 'kid 1 died')
   write(log, 1, 'stdout', 'kid 1 died')

@@ -1,18 +1,21 @@
-/** The pipes to a kid, without a kid: the test has its ends. */
+/** Tests a kid's pipes without a kid: the test holds the kid's ends. */
 
 import t from 'tap'
 import { KidPipes } from '../../src/parent/kids/kid-pipes.js'
 import { openPipe, writeText } from '../../src/system/descriptors.js'
 
-t.test('what a kid has said counts, also if its death is noticed first', async (t) => {
-  const heard: string[] = []
-  const pipes = new KidPipes(
-    { status: ({ type }) => void heard.push(type), broke: t.fail, hangup: () => {} },
-    openPipe,
-  )
-  const [, statusFd] = pipes.spareFds
-  writeText(statusFd, 'accepted 1 1\ndone 1 1\n')
-  pipes.start()
-  pipes.reaped()
-  t.strictSame(heard, ['accepted', 'done'])
-})
+t.test(
+  "KidPipes: delivers pending statuses even if the kid's death is noticed first",
+  async (t) => {
+    const heard: string[] = []
+    const pipes = new KidPipes(
+      { status: ({ type }) => void heard.push(type), broke: t.fail, hangup: () => {} },
+      openPipe,
+    )
+    const [, statusFd] = pipes.spareFds
+    writeText(statusFd, 'accepted 1 1\ndone 1 1\n')
+    pipes.start()
+    pipes.reaped()
+    t.strictSame(heard, ['accepted', 'done'])
+  },
+)

@@ -1,4 +1,4 @@
-/** A kid's process as the parent sees it: how it ends, and what is told if there is none. */
+/** Tests how KidProcess reports a kid's exit, and a failed spawn. */
 
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
@@ -6,7 +6,7 @@ import { type KidEnd, KidProcess } from '../../src/parent/kids/kid-process.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { until } from '../harness/processes.js'
 
-/** Says that it is up, and then does nothing. */
+/** A kid that reports `idle` and then sleeps. */
 const quiet = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']
 
 function spawned(t: Test, env: Record<string, string> = {}) {
@@ -33,7 +33,7 @@ function spawned(t: Test, env: Record<string, string> = {}) {
   return { process, heard, ends }
 }
 
-test('an end by a signal that the parent has sent was asked for, and no other', async (t) => {
+test('KidProcess: an exit counts as requested only if the parent sent the signal', async (t) => {
   for (const asked of [true, false]) {
     const { process: kid, heard, ends } = spawned(t)
     await until(() => heard.includes('idle'), 'the kid to be up')
@@ -44,8 +44,8 @@ test('an end by a signal that the parent has sent was asked for, and no other', 
   }
 })
 
-test('a kid that cannot be spawned is an end without a process, told later', async (t) => {
-  // The system takes no variable that is so long.
+test('KidProcess: a failed spawn is reported asynchronously, as an exit without a pid', async (t) => {
+  // execve() rejects such a long variable with E2BIG.
   const { process: kid, ends } = spawned(t, { LONG: 'x'.repeat(1_000_000) })
   t.equal(kid.pid, undefined)
   t.equal(ends.length, 0)

@@ -1,9 +1,9 @@
-/** Which line of an app's output is taken for its last error. */
+/** Tests which line of an app's output is picked as its last error. */
 
 import { test } from 'tap'
 import { LastErrorFinder } from '../../src/parent/kids/last-error.js'
 
-/** A line that begins with `> ` is on stdout. A number is a pause in milliseconds. */
+/** A line that starts with `> ` is on stdout. A number is a pause in milliseconds. */
 function lastErrorIn(lines: readonly (string | number)[]): string | undefined {
   const finder = new LastErrorFinder()
   let now = 0
@@ -25,12 +25,12 @@ const cases: Record<string, readonly [expected: string | undefined, ...(string |
   'an uncaught error': ['TypeError: a', ...uncaught, 'TypeError: a', ...stack, 'Node.js v22.1.0'],
   'a thrown string': ['boom', ...uncaught, 'boom', 'Node.js v22.1.0'],
   'the later of two errors': ['Error: second', 'Error: first', ...stack, 'Error: second', ...stack],
-  'a complaint after an error': ['cannot reach db', 'Error: no cache', 'cannot reach db'],
+  'an error keyword after an error': ['cannot reach db', 'Error: no cache', 'cannot reach db'],
   'any line on stderr': ['PORT is 0', '> banner', 'PORT is 0', '> bye'],
-  'a farewell after an error': ['Error: a', 'Error: a', ...stack, 'shutting down'],
+  'a shutdown message after an error': ['Error: a', 'Error: a', ...stack, 'shutting down'],
   'a plain line long after an error': ['PORT is 0', 'Error: no cache', 5_000, 'PORT is 0'],
   'an error on stdout': ['[app] ERROR no db', 'starting', '> [app] ERROR no db', '> bye'],
-  'a complaint on stdout': ['could not connect', '> banner', '> could not connect'],
+  'an error keyword on stdout': ['could not connect', '> banner', '> could not connect'],
   pino: ['start: no db', record({ level: 60, msg: 'start', err: { message: 'no db\nmore' } })],
   winston: ['no db', record({ message: 'no db', level: 'error' })],
   'a record below error': [undefined, record({ level: 30, msg: 'Error: a', of: { level: 50 } })],

@@ -1,4 +1,4 @@
-/** A busy parent may not have read yet what kids have said. It does so before it judges them by it. */
+/** Tests that the parent reads a kid's pending statuses before it kills the kid or stops. */
 
 import t from 'tap'
 import type { Event } from '../../src/core/events.js'
@@ -38,31 +38,34 @@ for (const [what, act] of [
   ['kill', (parent: Parent) => parent.kill(7)],
   ['stop', (parent: Parent) => parent.stop(true)],
 ] as const) {
-  t.test(`before a ${what}`, async (t) => {
+  t.test(`AcceptLoop: reads pending statuses before a ${what}`, async (t) => {
     const parent = new Parent()
     act(parent)
     t.strictSame(parent.order, ['reads what kid 7 has said', what])
   })
 }
 
-t.test('what arises while the parent acts comes next, and is not forgotten', async (t) => {
-  class Acting extends Parent {
-    protected override step = (_: unknown, { type }: Event) => {
-      this.order.push(type)
-      return type === 'stop' ? [{ type: 'stopped' } as const] : []
-    }
+t.test(
+  'AcceptLoop: an event that occurs while effects are performed is handled next',
+  async (t) => {
+    class Acting extends Parent {
+      protected override step = (_: unknown, { type }: Event) => {
+        this.order.push(type)
+        return type === 'stop' ? [{ type: 'stopped' } as const] : []
+      }
 
-    constructor() {
-      super()
-      // Whoever hears of it wants something else.
-      this.actions.perform = () => this.tell({ type: 'kill', kid: 7 })
-    }
+      constructor() {
+        super()
+        // Performing an effect dispatches another event.
+        this.actions.perform = () => this.tell({ type: 'kill', kid: 7 })
+      }
 
-    override tell(event: Event): void {
-      Rounds.prototype.tell.call(this, event)
+      override tell(event: Event): void {
+        Rounds.prototype.tell.call(this, event)
+      }
     }
-  }
-  const parent = new Acting()
-  parent.tell({ type: 'stop', graceful: true, depths: [] })
-  t.strictSame(parent.order, ['stop', 'kill'])
-})
+    const parent = new Acting()
+    parent.tell({ type: 'stop', graceful: true, depths: [] })
+    t.strictSame(parent.order, ['stop', 'kill'])
+  },
+)

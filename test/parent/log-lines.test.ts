@@ -1,10 +1,10 @@
-/** What the log says of a kid that is blocked, and of a request that takes long. */
+/** Tests the log lines for a blocked kid and for a slow request. */
 
 import t from 'tap'
 import { slowLine } from '../../src/features/scoreboard/parent/slow-requests.js'
 import { blockedLine } from '../../src/parent/news/log-lines.js'
 
-t.test('a kid that is blocked is named, with what it does and for whom', async (t) => {
+t.test('log line for a blocked kid: includes its request and its activity', async (t) => {
   const news = { type: 'blocked', kid: 3, lasted: 30_004 } as const
   const kid = { pid: 7, age: 90_000, wasUp: true, held: 1, label: 'GET /report', was: 'asleep' }
   const text =
@@ -14,11 +14,14 @@ t.test('a kid that is blocked is named, with what it does and for whom', async (
   t.match(blockedLine(news, { ...kid, label: '', was: '' })[2], /for 30 s$/)
 })
 
-t.test('a slow request is named, with its wait before only if that can be seen', async (t) => {
-  const request = { kid: 3, text: 'GET /a', lasted: 2_000, hasEnded: false }
-  const said = (waited: number) => slowLine({ ...request, waited }, 0, undefined)[2]
-  t.equal(said(8), 'kid 3 has served GET /a for 2.0 s; it waits, the event loop is free')
-  t.match(said(60), 'for 2.0 s, after it had waited for 0.1 s; it waits')
-  const [, , ended] = slowLine({ ...request, waited: 0, hasEnded: true }, 0, undefined)
-  t.equal(ended, 'kid 3 has served GET /a for 2.0 s, and has answered it')
-})
+t.test(
+  'log line for a slow request: includes its queue time only if that is noticeable',
+  async (t) => {
+    const request = { kid: 3, text: 'GET /a', lasted: 2_000, hasEnded: false }
+    const said = (waited: number) => slowLine({ ...request, waited }, 0, undefined)[2]
+    t.equal(said(8), 'kid 3 has served GET /a for 2.0 s; it waits, the event loop is free')
+    t.match(said(60), 'for 2.0 s, after it had waited for 0.1 s; it waits')
+    const [, , ended] = slowLine({ ...request, waited: 0, hasEnded: true }, 0, undefined)
+    t.equal(ended, 'kid 3 has served GET /a for 2.0 s, and has answered it')
+  },
+)

@@ -1,14 +1,20 @@
-/** What the parent finds out before it blames a kid that has not answered. */
+/** Tests what the parent checks before it enforces the timeout of a silent kid. */
 
 import t from 'tap'
 import type { Actions, Commander } from '../../src/parent/loop/actions.js'
 import { hearOut } from '../../src/parent/loop/roll-call.js'
 
 for (const [what, isStopped, isDebugged, hasPing, expected] of [
-  ['a kid that runs is told of nothing', false, false, true, []],
-  ['one that somebody has stopped could not answer', true, false, true, ['stopped']],
-  ['nor could one at a breakpoint', false, true, true, ['stopped']],
-  ['who owes no answer needs no excuse', true, true, false, []],
+  ['refreshBeforeKill: a running kid is not reported as stopped', false, false, true, []],
+  [
+    'refreshBeforeKill: a kid that a signal has stopped is reported',
+    true,
+    false,
+    true,
+    ['stopped'],
+  ],
+  ['refreshBeforeKill: a kid at a breakpoint is reported', false, true, true, ['stopped']],
+  ['refreshBeforeKill: a stopped kid that owes no answer is not reported', true, true, false, []],
 ] as const) {
   t.test(what, async (t) => {
     const done: string[] = []

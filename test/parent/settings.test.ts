@@ -1,10 +1,10 @@
-/** What the core is told of the options. */
+/** Tests the core settings that are derived from the options. */
 
 import t from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import { settingsOf } from '../../src/parent/loop/settings.js'
 
-t.test('a program may take as long as it likes to start, unless readyTimeout is set', async (t) => {
+t.test('core settings: an app has no start timeout unless readyTimeout is set', async (t) => {
   const timeOf = (options: object) => settingsOf(parseOptions(options), []).readyTimeout
   t.equal(timeOf({ app: '/a.js' }), Number.POSITIVE_INFINITY)
   t.equal(timeOf({ app: '/a.js', readyTimeout: 500 }), 500)

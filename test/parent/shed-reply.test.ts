@@ -1,4 +1,4 @@
-/** What a connection that is shed gets, by its first bytes. */
+/** Tests the reply to a shed connection, depending on its first bytes. */
 
 import { test } from 'tap'
 import { maxFirstBytes, replyTo } from '../../src/parent/loop/shed-reply.js'
@@ -25,7 +25,7 @@ const proxyHeaders = {
   'PROXY version 2': `\r\n\r\n\0\r\nQUIT\n\x21\x11\x01\x02${'\n'.repeat(258)}`,
 }
 
-void test("overloadReply 'http': the reply is decided by the last byte that it needs", async (t) => {
+void test("overloadReply 'http': the reply is chosen as soon as enough bytes have arrived, and no sooner", async (t) => {
   for (const [name, header] of Object.entries(proxyHeaders)) {
     for (const [what, sent, reply] of firstBytes) {
       const all = header + sent
@@ -39,12 +39,12 @@ void test("overloadReply 'http': the reply is decided by the last byte that it n
   }
 })
 
-void test("overloadReply 'http': a client that never gets to a request gets no reply", async (t) => {
+void test("overloadReply 'http': a client that never completes a request line gets no reply", async (t) => {
   for (const start of ['', 'PROXY ', '\r\n\r\n\0\r\nQUIT\n\x21\x11\xff\xff']) {
     t.equal(replyTo('http', start + 'A'.repeat(maxFirstBytes)), '', JSON.stringify(start))
   }
 })
 
-void test('overloadReply: any other text is sent at once, whatever the client speaks', async (t) => {
+void test('overloadReply: any other text is sent immediately, whatever the protocol', async (t) => {
   t.strictSame([replyTo('busy\n', ''), replyTo('busy\n', '\x16')], ['busy\n', 'busy\n'])
 })

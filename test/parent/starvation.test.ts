@@ -1,4 +1,4 @@
-/** For how long a process had no core, as the parent asks before it blames a kid; run with the other tests. */
+/** Tests measuring how long a process waited for a CPU. */
 
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,7 +9,7 @@ import { Starvation } from '../../src/parent/kids/starvation.js'
 import { pass, signal, within } from '../harness/processes.js'
 
 t.test(
-  'time without a core counts, time asleep, at work or stopped does not',
+  'CpuStarvation: counts time waiting for a CPU, but not time asleep, running or stopped',
   { skip: process.platform !== 'linux' && 'needs /proc' },
   async (t) => {
     const start = async (program: string, ...args: string[]) => {
@@ -37,7 +37,7 @@ t.test(
     t.ok((await starved(asleep)) < 0.5)
     t.ok(asleep.isStopped)
 
-    // All loop on one core, of which the first has nearly all.
+    // All of them spin on one CPU, of which the first gets nearly all.
     await start('taskset', '--cpu-list', '0', ...loops)
     const poor = {
       'it loops': await start(...loops),
@@ -53,7 +53,7 @@ t.test(
   },
 )
 
-t.test('of a process that has gone, or never was, nothing is known', async (t) => {
+t.test('CpuStarvation: reports nothing for a kid without a process', async (t) => {
   const starvation = new Starvation(() => undefined, performance.now())
   t.equal(starvation.next(), 0)
   t.notOk(starvation.isStopped)

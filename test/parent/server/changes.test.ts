@@ -1,9 +1,9 @@
-/** The queue of reloads and upgrades: what is asked for while what is under way, and what comes of it; run with the other tests. */
+/** Tests the queue of reloads and upgrades: ordering, coalescing and cancellation. */
 
 import t from 'tap'
 import { Changes } from '../../../src/parent/server/changes.js'
 
-/** What a promise has come to, without waiting for it. */
+/** The state of a promise, without waiting for it: `done`, `pending` or the error message. */
 async function fate(promise: Promise<void>): Promise<string> {
   const pending = new Promise<string>((resolve) => setImmediate(() => resolve('pending')))
   return Promise.race([
@@ -15,13 +15,14 @@ async function fate(promise: Promise<void>): Promise<string> {
   ])
 }
 
-/** Lets everything happen that needs no further event. */
+/** Runs all pending microtasks. */
 const settled = () => new Promise((resolve) => setImmediate(resolve))
 
 /*
- * What is asked for, in order, and what happens. `reload` and `upgrade` are asked for and numbered; `more` is one kid
- * more, which is to come after reloads. `begun` puts the options of the present reload in force, `end` and `fail` end the
- * present change, and `park` takes reloads back.
+ * Each row has the steps in order, and what runs as a result. `reload` and `upgrade` request a
+ * change, and are numbered. `more` adds a kid, which must wait for reloads. `begun` applies the
+ * options of the current reload, `end` and `fail` finish the current change, and `park` cancels
+ * reloads.
  */
 const rows: readonly (readonly [under: string, asked: string, happens: string])[] = [
   ['nothing', 'reload', 'reload1'],
@@ -65,7 +66,7 @@ const rows: readonly (readonly [under: string, asked: string, happens: string])[
 ]
 
 for (const [under, asked, happens] of rows) {
-  t.test(`while ${under} is under way: ${asked}`, async (t) => {
+  t.test(`ChangeQueue: while ${under} is running: ${asked}`, async (t) => {
     const turns = new Changes()
     const happened: string[] = []
     let number = 0
@@ -92,7 +93,7 @@ for (const [under, asked, happens] of rows) {
   })
 }
 
-t.test('a change that is asked for while nothing is under way begins at once', async (t) => {
+t.test('ChangeQueue: a change starts synchronously if nothing is running', async (t) => {
   const turns = new Changes()
   const begun: string[] = []
   const asked = turns.ask('reload', async () => void begun.push('it'))
@@ -102,37 +103,43 @@ t.test('a change that is asked for while nothing is under way begins at once', a
   t.equal(turns.isAsked('reload'), false)
 })
 
-t.test('whoever has asked hears what has come of the change that was made for it', async (t) => {
-  const turns = new Changes()
-  let fail = (_: Error) => {}
-  const failing = () => new Promise<void>((_, reject) => (fail = reject))
-  const first = turns.ask('reload', failing)
-  const others = Array.from({ length: 100 }, () => turns.ask('reload', async () => {}))
-  t.equal(await fate(first), 'pending')
-  t.equal(await fate(others[0] as Promise<void>), 'pending')
-  fail(new Error('no'))
-  t.equal(await fate(first), 'no')
-  for (const other of others) t.equal(await fate(other), 'done')
-})
+t.test(
+  'ChangeQueue: each caller gets the result of the change that ran for its request',
+  async (t) => {
+    const turns = new Changes()
+    let fail = (_: Error) => {}
+    const failing = () => new Promise<void>((_, reject) => (fail = reject))
+    const first = turns.ask('reload', failing)
+    const others = Array.from({ length: 100 }, () => turns.ask('reload', async () => {}))
+    t.equal(await fate(first), 'pending')
+    t.equal(await fate(others[0] as Promise<void>), 'pending')
+    fail(new Error('no'))
+    t.equal(await fate(first), 'no')
+    for (const other of others) t.equal(await fate(other), 'done')
+  },
+)
 
-t.test('a change that is taken back learns it, and its late end concerns nobody', async (t) => {
-  const turns = new Changes()
-  const ends: (() => void)[] = []
-  const given: AbortSignal[] = []
-  const change = (signal: AbortSignal) => {
-    given.push(signal)
-    return new Promise<void>((resolve) => ends.push(resolve))
-  }
-  const [first, waiting] = [turns.ask('reload', change), turns.ask('reload', change)]
-  t.equal(given[0]?.aborted, false)
-  turns.takeBackReloads(new Error('parked'))
-  t.equal(await fate(first), 'parked')
-  t.equal(await fate(waiting), 'parked')
-  t.equal(given[0]?.aborted, true)
-  const next = turns.ask('reload', change)
-  ends[0]?.()
-  t.equal(await fate(next), 'pending')
-  t.equal(turns.isAsked('reload'), true)
-  ends[1]?.()
-  t.equal(await fate(next), 'done')
-})
+t.test(
+  'ChangeQueue: a canceled change is aborted, and its late completion is ignored',
+  async (t) => {
+    const turns = new Changes()
+    const ends: (() => void)[] = []
+    const given: AbortSignal[] = []
+    const change = (signal: AbortSignal) => {
+      given.push(signal)
+      return new Promise<void>((resolve) => ends.push(resolve))
+    }
+    const [first, waiting] = [turns.ask('reload', change), turns.ask('reload', change)]
+    t.equal(given[0]?.aborted, false)
+    turns.takeBackReloads(new Error('parked'))
+    t.equal(await fate(first), 'parked')
+    t.equal(await fate(waiting), 'parked')
+    t.equal(given[0]?.aborted, true)
+    const next = turns.ask('reload', change)
+    ends[0]?.()
+    t.equal(await fate(next), 'pending')
+    t.equal(turns.isAsked('reload'), true)
+    ends[1]?.()
+    t.equal(await fate(next), 'done')
+  },
+)

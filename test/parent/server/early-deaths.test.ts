@@ -1,4 +1,4 @@
-/** Why a reload fails, from what its kids have said. */
+/** Tests how a failed start or reload is explained from the output of its kids. */
 
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -9,14 +9,14 @@ import { EarlyDeaths } from '../../../src/parent/server/early-deaths.js'
 
 const options = parseOptions({ handler: 'h.js' })
 
-/** The output of a kid that has written these lines to stderr. */
+/** The output summary of a kid that has written these lines to stderr. */
 function outputOf(...lines: string[]): OutputSummary {
   const finder = new LastErrorFinder()
   for (const text of lines) finder.add({ stream: 'stderr', text }, 0)
   return { lastError: finder.error, recentLines: lines, heldLines: [] }
 }
 
-/** What the log says of a reload whose kid says these lines and ends with code 127. */
+/** The error message of a reload whose kid prints these lines and exits with code 127. */
 function whyNoReload(...lines: string[]): string {
   return whyNoReloadWith(options, lines)
 }
@@ -30,7 +30,7 @@ function whyNoReloadWith(options: Options, lines: string[]): string {
   return deaths.whyNoReload(7, 'generation 1 keeps serving', options).message
 }
 
-test('the reason of a kid that cannot start is said in one sentence', async (t) => {
+test('reload error: gives the reason why the kid could not start in one sentence', async (t) => {
   t.equal(
     whyNoReload('noise', 'preforkd kid: handler /h.js does not exist'),
     'reload failed: handler /h.js does not exist; generation 1 keeps serving',
@@ -47,7 +47,7 @@ test('the reason of a kid that cannot start is said in one sentence', async (t) 
   )
 })
 
-test('a reload is not explained by a kid of the one before, which had another that came up', async (t) => {
+test('reload error: does not use the output of a kid from an earlier reload', async (t) => {
   const deaths = new EarlyDeaths()
   const output = outputOf('preforkd kid: handler /a.js does not exist')
   deaths.note({ kid: 7, pid: 70, end: { code: 1, signal: null }, output }, false)
@@ -55,7 +55,7 @@ test('a reload is not explained by a kid of the one before, which had another th
   t.notMatch(deaths.whyNoReload(8, '', options).message, '/a.js')
 })
 
-test('a kid that finds a lock is told of reloadStep, unless that is set', async (t) => {
+test('reload error: suggests reloadStep 0 for a lock error, unless that is already set', async (t) => {
   const told = /if the app must run as a single instance, set reloadStep to 0/
   const lines = [
     'preforkd kid: x',
@@ -69,7 +69,7 @@ test('a kid that finds a lock is told of reloadStep, unless that is set', async 
   t.notMatch(whyNoReloadWith(inPlace, lines), told)
 })
 
-test('a module that listens itself is told that its own server has the address', async (t) => {
+test("start error: explains EADDRINUSE if the handler listens on its own server's port", async (t) => {
   const error = 'Error: listen EADDRINUSE: address already in use :::8100'
   const deaths = new EarlyDeaths()
   deaths.note({ kid: 1, pid: 10, end: { code: 1, signal: null }, output: outputOf(error) }, false)

@@ -1,4 +1,6 @@
-/** Places that the parent writes or goes by: whether kids of another user could put something else there. */
+/**
+ * Tests whether kids of another user could replace the files that the parent writes or relies on.
+ */
 
 import {
   chmodSync,
@@ -31,7 +33,7 @@ const kids: Identity = {
 }
 const notAsRoot = process.geteuid?.() !== 0 && 'needs root'
 
-/** A directory whose ancestors are nobody's but root's, or ours, or keep what is theirs, as /tmp does. */
+/** A directory whose ancestors belong to root or to us, or are sticky like /tmp. */
 function directory(t: Test): string {
   const path = mkdtempSync('/tmp/preforkd-')
   t.teardown(() => rmSync(path, { recursive: true, force: true }))
@@ -46,7 +48,7 @@ function make(path: string, mode: number, owner?: { uid: number; gid: number }):
   return path
 }
 
-test('a path is open to them from the first directory in which all may write', async (t) => {
+test("writable paths: finds the nearest ancestor that the kids' user can write to", async (t) => {
   const place = directory(t)
   const modes = { group: 0o775, closed: 0o755, open: 0o777, shared: 0o1777 }
   for (const [name, mode] of Object.entries(modes)) make(join(place, name), mode)
@@ -56,17 +58,17 @@ test('a path is open to them from the first directory in which all may write', a
   symlinkSync(join(place, 'open'), join(place, 'closed/link'))
   for (const [path, open] of Object.entries({
     new: undefined,
-    // It is not their group.
+    // The directory's group is not one of the kids' groups.
     'group/new': undefined,
-    // Opening it says so.
+    // Opening the path will report this error.
     'no/such/directory': undefined,
     'open/new': 'open',
     'open/below/new': 'open',
-    // Where nobody takes away what is not his own, only what is there already is safe.
+    // In a sticky directory, only files that already exist are safe.
     'shared/there': undefined,
     'shared/new': 'shared',
     'shared/below/new': undefined,
-    // A link counts with the place that it stands in.
+    // A symlink is only as safe as the directory that contains it.
     'open/link/new': 'open',
     'closed/link/new': 'open',
   })) {
@@ -74,7 +76,7 @@ test('a path is open to them from the first directory in which all may write', a
   }
 })
 
-test('their own directory and those of their groups are open to them', {
+test("writable paths: includes directories of the kids' own user and groups", {
   skip: notAsRoot,
 }, async (t) => {
   const place = directory(t)
@@ -83,7 +85,11 @@ test('their own directory and those of their groups are open to them', {
   const group = make(join(place, 'group'), 0o770, { uid: 0, gid: 54_323 })
   t.equal(openTo(join(group, 'new'), kids), group)
   const without = make(join(place, 'without'), 0o707, { uid: 0, gid: 54_323 })
-  t.equal(openTo(join(without, 'new'), kids), undefined, 'what others may their group may not')
+  t.equal(
+    openTo(join(without, 'new'), kids),
+    undefined,
+    'the group bits override the bits for others',
+  )
   const kept = make(join(place, 'kept'), 0o1777)
   const theirs = make(join(kept, 'theirs'), 0o755, { uid, gid })
   t.equal(openTo(join(theirs, 'new'), kids), theirs)
@@ -91,7 +97,7 @@ test('their own directory and those of their groups are open to them', {
 
 const handler = '/no-such-handler.js'
 
-test('a log, a pid file, a control socket and a socket that is given away are refused there', {
+test('writable paths: are rejected for logFile, pidFile, control and a socket with an owner', {
   skip: notAsRoot,
 }, async (t) => {
   const place = directory(t)
@@ -119,7 +125,7 @@ test('a log, a pid file, a control socket and a socket that is given away are re
   refuseKidsPlaces(parseOptions({ ...who, logFile: join(place, 'x') }))
 })
 
-test('a program or configuration that they could change causes a warning', {
+test('writable paths: a program or configuration file that kids can change causes a warning', {
   skip: notAsRoot,
 }, async (t) => {
   const place = directory(t)

@@ -1,4 +1,7 @@
-/** Which listeners a server has for its addresses: a port alone beside others, for each kind of kid, and after an upgrade. */
+/**
+ * Tests which listeners are opened for a list of addresses: bare ports next to others, each kind of
+ * kid, and upgrades.
+ */
 
 import { openSync } from 'node:fs'
 import t from 'tap'
@@ -16,7 +19,7 @@ import { sameDescriptors } from '../../system/observe.js'
 const nothingIsLeft = sameDescriptors()
 
 const handler: PreforkerOptions = { handler: 'h.js' }
-/** Addresses with the word PORT, because any may be free. */
+/** Addresses with the placeholder PORT, which is replaced by a free port. */
 type Places = readonly string[]
 
 function optionsFor(places: Places, port: number, serves = handler) {
@@ -24,7 +27,9 @@ function optionsFor(places: Places, port: number, serves = handler) {
   return parseOptions({ ...serves, listen, ...(places.join().includes('tls') && { tlsCert: 'c' }) })
 }
 
-/** The listeners as a user would write them, with their names if these say more. */
+/**
+ * Formats the listeners as a user would write them, with any name that differs from the address.
+ */
 function written(all: readonly KeyedListener[], port: number): string[] {
   return all.map(({ listener: { name, address } }) => {
     t.equal(name, address.name)
@@ -64,7 +69,7 @@ const besides: [places: string, expected: string, serves?: PreforkerOptions][] =
   ['PORT?tls and [::1]:PORT', '127.0.0.1 tls and [::1]'],
   ['PORT and [::1]:PORT?tls', '127.0.0.1 and [::1] tls'],
 ]
-// For these a port alone is one listener.
+// For these kinds, a bare port is a single listener.
 for (const serves of [kid, { server: 'server' }]) {
   besides.push(['PORT', '127.0.0.1', serves])
   besides.push(['PORT and [::1]:PORT', '127.0.0.1 and [::1]', serves])
@@ -72,7 +77,7 @@ for (const serves of [kid, { server: 'server' }]) {
 }
 for (const [places, expected, serves = handler] of besides) {
   if (needsMore([places])) continue
-  t.test(`for a ${Object.keys(serves)}, ${places} listen at ${expected}`, async (t) => {
+  t.test(`listen for a ${Object.keys(serves)}: ${places} opens ${expected}`, async (t) => {
     const port = await freePort()
     const all = await openAll(optionsFor(places.split(' and '), port, serves), undefined)
     t.equal(written(all, port).join(' and '), expected)
@@ -80,19 +85,22 @@ for (const [places, expected, serves = handler] of besides) {
   })
 }
 
-t.test('a port alone and localhost have both addresses, whichever localhost is', async (t) => {
-  const port = await freePort()
-  const all = await openAll(optionsFor(['PORT', 'local=localhost:PORT'], port), undefined)
-  t.strictSame(
-    written(all, port)
-      .map((place) => place.replace('local=', ''))
-      .sort(),
-    both,
-  )
-  end(all)
-})
+t.test(
+  'listen: a bare port plus localhost opens both loopback addresses, however localhost resolves',
+  async (t) => {
+    const port = await freePort()
+    const all = await openAll(optionsFor(['PORT', 'local=localhost:PORT'], port), undefined)
+    t.strictSame(
+      written(all, port)
+        .map((place) => place.replace('local=', ''))
+        .sort(),
+      both,
+    )
+    end(all)
+  },
+)
 
-/** What an heir gets, in this process. */
+/** Builds the handover that a new parent would get, within this process. */
 function handoverOf(all: readonly KeyedListener[]): Handover {
   const left = all.map(({ key, listener }) => {
     return { key, listener: { ...listener, fd: binding.duplicate(listener.fd, 3) } }
@@ -107,7 +115,7 @@ const changes: [Places, Places, string[], PreforkerOptions?][] = [
   [['PORT'], ['PORT', '[::1]:PORT'], both],
   [['PORT', '[::1]:PORT'], ['PORT'], both],
   [['PORT'], ['127.0.0.1:PORT'], ['127.0.0.1']],
-  // So it was with a port alone before it meant ::1 too.
+  // This is what a bare port meant before it included ::1.
   [['127.0.0.1:PORT'], ['PORT'], both],
   [['PORT'], ['PORT'], ['127.0.0.1'], kid],
   [['PORT'], ['web=PORT?tls'], ['web=127.0.0.1 tls', 'web=[::1] tls']],
@@ -115,7 +123,7 @@ const changes: [Places, Places, string[], PreforkerOptions?][] = [
 ]
 for (const [from, to, expected, serves] of changes) {
   if (needsMore([...from, ...to])) continue
-  const title = `${from.join(' and ')} become ${expected.join(' and ')} in an upgrade to`
+  const title = `upgrade: ${from.join(' and ')} becomes ${expected.join(' and ')} with listen`
   t.test(`${title} ${to.join(' and ')}${serves === undefined ? '' : ' of kids'}`, async (t) => {
     const port = await freePort()
     const old = await openAll(optionsFor(from, port), undefined)
@@ -128,4 +136,4 @@ for (const [from, to, expected, serves] of changes) {
   })
 }
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('open listeners: no file descriptor has leaked', nothingIsLeft)

@@ -1,15 +1,15 @@
-/** What is too frequent for a line each is counted, and told together. */
+/** Tests that frequent events are counted and reported as one total. */
 
 import t from 'tap'
 import { Tally } from '../../../src/parent/kids/tally.js'
 import { until } from '../../harness/processes.js'
 
-t.test('a thousand events are one line, a second after the first', async (t) => {
+t.test('Tally: reports a thousand events once, a second after the first', async (t) => {
   const told: number[] = []
   const tally = new Tally((count) => told.push(count))
   for (let i = 0; i < 1_000; i++) tally.add(2)
   t.strictSame(told, [])
-  // The timer alone keeps no process alive.
+  // The tally's timer is unref'd, so keep the process alive.
   const keptAlive = setInterval(() => {}, 100)
   await until(() => told.length > 0, 'the line')
   clearInterval(keptAlive)

@@ -1,4 +1,7 @@
-/** The environment of kids, as far as the option `env` makes it; what they inherit is in test/process/inheritance.test.ts. */
+/**
+ * Tests how the `env` option shapes a kid's environment. Inheritance is tested in
+ * test/process/inheritance.test.ts.
+ */
 
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -16,7 +19,7 @@ function environment(options: PreforkerOptions, identity?: Identity): NodeJS.Pro
   return environmentOf(kid, [part], (fd) => fd, identity)
 }
 
-test('what the user sets counts last, and an empty text removes a variable', async (t) => {
+test('env option: overrides other variables, and an empty string removes one', async (t) => {
   t.ok(process.env.PATH)
   const app = './server.js'
   t.equal(environment({ app }).NODE_APP_INSTANCE, '2')
@@ -26,7 +29,7 @@ test('what the user sets counts last, and an empty text removes a variable', asy
   t.match(env, { PREFIX: '', A: 'b', PREFORKD_INDEX: '2' })
 })
 
-test('only a kid of another user than its parent has the home of that user', async (t) => {
+test('kid environment: HOME is replaced only if the kid runs as another user', async (t) => {
   const user = { uid: 7, gid: 7, groups: [], name: 'shop', home: '/srv/shop', shell: '/bin/sh' }
   const homeIf = (changes: boolean) => environment({ app: './s.js' }, { ...user, changes }).HOME
   t.strictSame([homeIf(true), homeIf(false)], [user.home, process.env.HOME])

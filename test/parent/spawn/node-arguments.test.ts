@@ -1,11 +1,11 @@
-/** The flags of Node.js that kids are started with; run with the other tests. */
+/** Tests the Node.js flags that kids are started with. */
 
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Test, test } from 'tap'
 import { argumentsFrom } from '../../../src/parent/kids/spawn/node-arguments.js'
 
-/** A directory with two modules, and a package that is another thing to whoever imports it. */
+/** A directory with two modules, and a package with different files for `import` and `require`. */
 function place(t: Test): string {
   return t.testdir({
     'pre.cjs': '',
@@ -24,7 +24,7 @@ function place(t: Test): string {
   })
 }
 
-test("kids have the parent's flags and then those they are given, but for what is not for kids", async (t) => {
+test("Node.js flags of kids: the parent's without unsupported ones, followed by nodeArgs", async (t) => {
   const inherited = [
     ...['--enable-source-maps', '--inspect-port', '9230', '--max_old_space_size=200', '-e', 'a=1'],
     ...['--test-reporter', 'tap', '--input-type=module', '--env-file=.env', '--env-file', 'b.env'],
@@ -38,7 +38,7 @@ test("kids have the parent's flags and then those they are given, but for what i
   t.strictSame(modules, [])
 })
 
-test('a module by its path is the same wherever kids start', async (t) => {
+test("Node.js flags of kids: a preload's path resolves to the same file in any directory", async (t) => {
   const from = place(t)
   const url = pathToFileURL(join(from, 'load me.mjs')).href
   for (const to of [from, '/']) {
@@ -53,13 +53,17 @@ test('a module by its path is the same wherever kids start', async (t) => {
       ...[`--loader=${url}`, '--import', 'data:text/javascript,', '--import=node:fs'],
     ])
     const files = ['load me.mjs', 'pre.cjs', 'load me.mjs'].map((file) => join(from, file))
-    t.strictSame(modules, files, 'what can be looked at before the kid begins')
+    t.strictSame(modules, files, 'the files that can be checked before the kid starts')
     const current = ['--require', join(from, 'current.cjs')]
-    t.strictSame(argumentsFrom(current, [], from, to).words, current, 'a deploy may move it')
+    t.strictSame(
+      argumentsFrom(current, [], from, to).words,
+      current,
+      'a symlink is kept, because a deploy may change it',
+    )
   }
 })
 
-test('a package is the one that the parent has, also where kids start elsewhere', async (t) => {
+test("Node.js flags of kids: a preloaded package resolves as in the parent's directory", async (t) => {
   const from = place(t)
   const flags = ['--import', 'both', '-r', 'both', '--import=nowhere', '--require', 'nowhere']
   t.strictSame(argumentsFrom(flags, [], from, from).words, flags)
@@ -74,7 +78,7 @@ test('a package is the one that the parent has, also where kids start elsewhere'
   ])
 })
 
-test('a path in another flag is meant as the parent sees it', async (t) => {
+test("Node.js flags of kids: other relative paths are resolved against the parent's directory", async (t) => {
   const flags = ['--cpu-prof', '--cpu-prof-dir=prof', '--icu-data-dir', '../icu']
   t.strictSame(argumentsFrom(flags, ['--env-file=.env'], '/a/b', '/').words, [
     ...[

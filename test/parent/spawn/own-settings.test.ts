@@ -1,18 +1,19 @@
-/** What a kid is told of the limits that its parent keeps. */
+/** Tests the kid settings for `connectionTimeout`. */
 
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { OwnServes } from '../../../src/options/serves.js'
 import { ownSettings } from '../../../src/parent/kids/spawn/own-settings.js'
 
-test('either the kid ends a connection that takes too long, or its parent ends the kid', async (t) => {
+test('kid settings: connectionTimeout is enforced by either the kid or the parent', async (t) => {
   for (const [options, blocking, kidEnds] of [
     [{ handler: '/h.js', slots: 1 }, 'off', false],
     [{ handler: '/h.js', slots: 2 }, 'off', true],
     [{ handler: '/h.js', slots: 2 }, 'on', false],
     [{ program: 'cat', slots: 1 }, 'off', true],
   ] as const) {
-    // Only a feature can parse `blocking`, and the kernel is tested without features too.
+    // Set `blocking` directly: only a feature can parse it, and this test also runs without
+    // features.
     const parsed = { ...parseOptions({ ...options, connectionTimeout: 400 }), blocking }
     const numbers = { number: 1, index: 0, generation: 1 }
     const kid = { options: parsed, listeners: [], numbers, files: [] }

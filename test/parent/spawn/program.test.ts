@@ -1,11 +1,11 @@
-/** What a kid is started from where its parent cannot hold files open for it, as with Yarn's PnP. */
+/** Tests a kid's command line when the parent cannot keep its files open, as with Yarn PnP. */
 
 import { test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { programOf } from '../../../src/parent/kids/spawn/program.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 
-test('a handler is run by our program, and a program that listens by itself', async (t) => {
+test('kid command line: a handler runs in the kid bundle, and an app runs with it as a preload', async (t) => {
   const numbers = { number: 1, index: 0, generation: 1 }
   for (const [options, end] of [
     [{ handler: '/h.js' }, /\/kid\/main\.js$/],

@@ -1,4 +1,4 @@
-/** Which paths a release pins. */
+/** Tests which paths a release pins. */
 
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
@@ -9,7 +9,7 @@ import { PinnedPaths } from '../../../src/parent/kids/spawn/pinned-paths.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
 import { shortDirectory } from '../../harness/places.js'
 
-/** A symlink to a release whose name needs quotes. */
+/** Creates a symlink to a release directory whose name needs shell quoting. */
 function deploy(t: Test) {
   const root = shortDirectory(t)
   const [link, real] = [`${root}/current`, `${root}/it's 1`]
