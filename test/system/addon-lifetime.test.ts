@@ -1,4 +1,7 @@
-/** What happens to watches when the program ends around them: each case is a program of its own. */
+/**
+ * What happens to the addon's watches when a process or thread ends. Each case runs in its own
+ * process.
+ */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -9,14 +12,14 @@ import { soon } from './observe.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
-/** Begins every program: the addon, and a pipe that is readable. */
+/** The start of every program: loads the addon and opens a readable pipe. */
 const preamble = `
   const addon = require('./src/native/build/Release/preforkd.node')
   const [readFd, writeFd] = addon.pipe()
   addon.writeText(writeFd, 'x')
 `
 
-/** Runs a program and waits until it, and whoever has its stdout, is gone. */
+/** Runs a program, and waits until it has exited and its output is closed. */
 function run(program: string): Promise<object> {
   const args = ['--expose-gc', '-e', preamble + program]
   const started = spawn(process.execPath, args, { cwd: root })
@@ -28,7 +31,7 @@ function run(program: string): Promise<object> {
 
 const clean = { code: 0, signal: null, err: '' }
 
-t.test('neither a stopped watch nor an unreferenced one keeps the program alive', async (t) => {
+t.test("watch: a stopped or unref'd one does not keep the process alive", async (t) => {
   const ended = await run(`
     addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, (status, events) => {
@@ -42,8 +45,10 @@ t.test('neither a stopped watch nor an unreferenced one keeps the program alive'
   t.match(ended, { ...clean, out: 'called 0 1\n' })
 })
 
-t.test('a referenced one keeps it alive, until it is closed in its own callback', async (t) => {
-  const ended = await run(`
+t.test(
+  "watch: a ref'd one keeps the process alive until it is closed in its callback",
+  async (t) => {
+    const ended = await run(`
     addon.read(readFd, Buffer.alloc(9))
     const watch = addon.watchOpen(readFd, () => {
       console.log('called')
@@ -54,10 +59,11 @@ t.test('a referenced one keeps it alive, until it is closed in its own callback'
     addon.watchStart(watch)
     setTimeout(() => addon.writeText(writeFd, 'x'), 20).unref()
   `)
-  t.match(ended, { ...clean, out: 'called\n' })
-})
+    t.match(ended, { ...clean, out: 'called\n' })
+  },
+)
 
-t.test('process.exit may come inside a callback, with other watches open', async (t) => {
+t.test('watch: process.exit is safe inside a callback, with other watches open', async (t) => {
   const ended = await run(`
     for (let n = 0; n < 10; n++) addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, () => process.exit(7))
@@ -66,7 +72,7 @@ t.test('process.exit may come inside a callback, with other watches open', async
   t.match(ended, { ...clean, code: 7 })
 })
 
-t.test('an exception in a callback is an uncaught exception', async (t) => {
+t.test('watch: an exception in a callback is an uncaught exception', async (t) => {
   const program = `
     const watch = addon.watchOpen(readFd, () => { throw new Error('oops') })
     addon.watchStart(watch)
@@ -82,7 +88,7 @@ t.test('an exception in a callback is an uncaught exception', async (t) => {
   t.match(caught, { ...clean, out: 'oops\n' })
 })
 
-t.test('a worker thread may end with watches open, started or closing', async (t) => {
+t.test('watch: a worker thread can end with watches open, started or closing', async (t) => {
   const ended = await run(`
     const { Worker } = require('node:worker_threads')
     const source = ${JSON.stringify(`${preamble}
@@ -105,7 +111,7 @@ t.test('a worker thread may end with watches open, started or closing', async (t
   t.match(ended, { ...clean, out: 'up 1\n' })
 })
 
-t.test('what is closed is freed, even before it has called', async (t) => {
+t.test('watch: a closed one is freed, even if it never fired', async (t) => {
   const ended = await run(`
     const open = () => {
       const watch = addon.watchOpen(readFd, () => {})

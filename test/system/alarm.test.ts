@@ -1,4 +1,4 @@
-/** The alarm: that it comes, once, and not after it was stopped; run with the other tests. */
+/** An Alarm fires once per deadline, and never after it is stopped. */
 
 import t, { type Test } from 'tap'
 import { Alarm } from '../../src/system/alarm.js'
@@ -16,7 +16,7 @@ function counting(t: Test) {
   return { rung, alarm }
 }
 
-t.test('it comes once for the last time that was set, and not before', async (t) => {
+t.test('Alarm: fires once, for the last deadline that was set, and not early', async (t) => {
   const { rung, alarm } = counting(t)
   const later = counting(t)
   for (const times of [
@@ -43,16 +43,16 @@ t.test('it comes once for the last time that was set, and not before', async (t)
   }
 })
 
-t.test('one that has rung and was stopped before its turn does not come', async (t) => {
+t.test('Alarm: one that is stopped after it expired does not fire', async (t) => {
   const { rung, alarm } = counting(t)
   alarm.set(after(0))
   hold(5)
   alarm.set(never)
   await someTurns()
   t.strictSame(rung, [])
-  // It may be closed twice: the end of the test closes it again.
+  // Closing twice is allowed: the teardown closes it again.
   alarm.set(after(60_000))
   alarm.close()
 })
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('Alarm: leaves no descriptor open', nothingIsLeft)

@@ -1,23 +1,23 @@
-/** Who has spoken last on a connection, by what the kernel tells of it. */
+/** Deciding from TCP_INFO whether a connection is waiting for a response. */
 
 import t from 'tap'
 import { type Conversation, waitsForAnswer } from '../../src/features/programs/system/awaited.js'
 
-/** Both have spoken within one step of the kernel's clock, 300 ms ago, and all has arrived. */
+/** A request and its response within one clock tick, 300 ms ago, and both acknowledged. */
 const atOnce = {
   ...{ sent: 300, received: 300, acknowledged: 300 },
   ...{ inFlight: 0, sentCount: 1, receivedCount: 1 },
 }
 
 for (const [what, changes, waits] of [
-  ['a question that was answered at once', {}, false],
-  ['a connection on which nobody has spoken', { sentCount: 0, receivedCount: 0 }, false],
-  ['a first question, right after the connection began', { receivedCount: 0 }, true],
-  ['a question a while after the last answer', { sent: 200, acknowledged: 160 }, true],
-  ['an answer that took a while', { received: 200, acknowledged: 200 }, false],
-  ['a question right after an answer', { acknowledged: 260, sentCount: 2 }, true],
-  ['the same, before it has arrived far away', { inFlight: 1, sentCount: 2 }, true],
-  ['a connection that rests and is probed', { received: 5_000, sent: 5_000 }, false],
+  ['a request that was answered immediately', {}, false],
+  ['a connection without any data', { sentCount: 0, receivedCount: 0 }, false],
+  ['a first request, right after the connect', { receivedCount: 0 }, true],
+  ['a request some time after the last response', { sent: 200, acknowledged: 160 }, true],
+  ['a response that took a while', { received: 200, acknowledged: 200 }, false],
+  ['a request right after a response', { acknowledged: 260, sentCount: 2 }, true],
+  ['a request right after a response, not yet acknowledged', { inFlight: 1, sentCount: 2 }, true],
+  ['an idle connection with keep-alive probes', { received: 5_000, sent: 5_000 }, false],
 ] as readonly (readonly [string, Partial<Conversation>, boolean])[]) {
   t.equal(waitsForAnswer({ ...atOnce, ...changes }), waits, what)
 }

@@ -1,4 +1,4 @@
-/** Both ends of accepted connections as the kernel has them: who the client is, whether it is near by, and whether it is gone. */
+/** The addresses of accepted connections, whether the peer is local, and whether it has reset. */
 
 import t from 'tap'
 import { SystemError } from '../../src/errors.js'
@@ -14,7 +14,7 @@ for (const [host, family] of [
   ['127.0.0.1', 'tcp4'],
   ['::1', 'tcp6'],
 ] as const) {
-  t.test(`of a connection over ${family}, until its client resets it`, async (t) => {
+  t.test(`connectionEnds: returns both ${family} addresses until the client resets`, async (t) => {
     const { listener, theirs, fd } = await connection(t, { ...anyPort, host })
     t.strictSame(connectionEnds(fd), {
       local: { family, host, port: portOf(listener), path: '' },
@@ -28,7 +28,7 @@ for (const [host, family] of [
   })
 }
 
-t.test('of a Unix socket, with who its client is', async (t) => {
+t.test('connectionEnds: returns the path and peer credentials of a Unix socket', async (t) => {
   const place = anyPath(t)
   const { fd } = await connection(t, place)
   const family = 'unix'
@@ -41,13 +41,13 @@ t.test('of a Unix socket, with who its client is', async (t) => {
   close(fd)
 })
 
-t.test('what is no connection is a defect of the caller', async (t) => {
+t.test('connectionEnds: throws for an invalid descriptor', async (t) => {
   t.throws(() => connectionEnds(-1), SystemError)
   t.equal(binding.getPeerCredentials(-1), negated('EBADF'))
   t.equal(isNear(pipe(t).readFd), false)
 })
 
-t.test('a system that is short of memory does not make a client one that has gone', async (t) => {
+t.test('connectionEnds: ENOBUFS is an error, not a disconnected client', async (t) => {
   const { fd } = await connection(t, anyPort)
   t.capture(binding, 'getPeerName', () => negated('ENOBUFS'))
   t.throws(() => connectionEnds(fd), /getpeername.*ENOBUFS/)

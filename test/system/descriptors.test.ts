@@ -1,4 +1,4 @@
-/** Pipes, flags, errnos and the loader. */
+/** Pipes, descriptor flags, errnos and the loading of native code. */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -33,44 +33,38 @@ import { pipe } from './sockets.js'
 
 const nothingIsLeft = sameDescriptors()
 
-t.test(
-  'a pipe is close-on-exec and blocking at both ends, until it is told otherwise',
-  async (t) => {
-    const { readFd, writeFd } = pipe(t)
-    t.same(flagsOf(readFd), { nonBlocking: false, closeOnExec: true })
-    t.same(flagsOf(writeFd), { nonBlocking: false, closeOnExec: true })
-    for (const nonBlocking of [false, true, true, false]) {
-      setNonBlocking(readFd, nonBlocking)
-      t.equal(isNonBlocking(readFd), nonBlocking)
-      t.equal(flagsOf(readFd).nonBlocking, nonBlocking)
-      if (nonBlocking) t.equal(read(readFd, Buffer.alloc(1)), negated('EAGAIN'))
-    }
-  },
-)
+t.test('openPipe: both ends are close-on-exec and blocking until setNonBlocking', async (t) => {
+  const { readFd, writeFd } = pipe(t)
+  t.same(flagsOf(readFd), { nonBlocking: false, closeOnExec: true })
+  t.same(flagsOf(writeFd), { nonBlocking: false, closeOnExec: true })
+  for (const nonBlocking of [false, true, true, false]) {
+    setNonBlocking(readFd, nonBlocking)
+    t.equal(isNonBlocking(readFd), nonBlocking)
+    t.equal(flagsOf(readFd).nonBlocking, nonBlocking)
+    if (nonBlocking) t.equal(read(readFd, Buffer.alloc(1)), negated('EAGAIN'))
+  }
+})
 
-t.test(
-  'what is written to a pipe, guarded or not, is read, and the end of file is 0',
-  async (t) => {
-    const pipes = [openPipe(), openGuardedPipe('readFd'), openGuardedPipe('writeFd')]
-    for (const { readFd, writeFd } of pipes) {
-      const buffer = Buffer.alloc(2_000)
-      t.equal(writeText(writeFd, 'idle 1\n'), 7)
-      t.equal(write(writeFd, Buffer.from('done 1 1\n')), 9)
-      t.equal(write(writeFd, Buffer.from('label'), 3), 3)
-      t.equal(write(writeFd, Buffer.from('el'), 9), 2)
-      t.equal(buffer.toString('latin1', 0, read(readFd, buffer)), 'idle 1\ndone 1 1\nlabel')
-      t.equal(writeText(writeFd, 'x'.repeat(512)), 512)
-      t.equal(writeText(writeFd, 'x'.repeat(513)), negated('EMSGSIZE'))
-      t.equal(writeText(writeFd, 'x'.repeat(5000)), negated('EMSGSIZE'))
-      t.equal(read(readFd, buffer), 512, 'a longer text is refused whole')
-      close(writeFd)
-      t.equal(read(readFd, buffer), 0)
-      close(readFd)
-    }
-  },
-)
+t.test('pipes: plain and guarded ones deliver what is written, and read 0 at EOF', async (t) => {
+  const pipes = [openPipe(), openGuardedPipe('readFd'), openGuardedPipe('writeFd')]
+  for (const { readFd, writeFd } of pipes) {
+    const buffer = Buffer.alloc(2_000)
+    t.equal(writeText(writeFd, 'idle 1\n'), 7)
+    t.equal(write(writeFd, Buffer.from('done 1 1\n')), 9)
+    t.equal(write(writeFd, Buffer.from('label'), 3), 3)
+    t.equal(write(writeFd, Buffer.from('el'), 9), 2)
+    t.equal(buffer.toString('latin1', 0, read(readFd, buffer)), 'idle 1\ndone 1 1\nlabel')
+    t.equal(writeText(writeFd, 'x'.repeat(512)), 512)
+    t.equal(writeText(writeFd, 'x'.repeat(513)), negated('EMSGSIZE'))
+    t.equal(writeText(writeFd, 'x'.repeat(5000)), negated('EMSGSIZE'))
+    t.equal(read(readFd, buffer), 512, 'an overlong text is not written at all')
+    close(writeFd)
+    t.equal(read(readFd, buffer), 0)
+    close(readFd)
+  }
+})
 
-t.test('what is peeked at can still be read, and nobody waits for it', async (t) => {
+t.test('peek: does not consume data and never blocks', async (t) => {
   const [fd, other] = openSocketPair()
   const buffer = Buffer.alloc(4)
   t.equal(peek(fd, buffer), 0)
@@ -84,7 +78,7 @@ t.test('what is peeked at can still be read, and nobody waits for it', async (t)
   t.equal(peek(-1, buffer), 0)
 })
 
-t.test('a full pipe says EAGAIN and takes no part of a text', async (t) => {
+t.test('writeText: a full pipe returns EAGAIN and takes no partial text', async (t) => {
   const { readFd, writeFd } = openPipe()
   setNonBlocking(writeFd, true)
   const line = `${'x'.repeat(63)}\n`
@@ -104,7 +98,7 @@ t.test('a full pipe says EAGAIN and takes no part of a text', async (t) => {
   close(writeFd)
 })
 
-t.test('setCloseOnExec, shutdownWrite and close do, or say what went wrong', async (t) => {
+t.test('setCloseOnExec, shutdownWrite and close report their errors', async (t) => {
   const { readFd, writeFd } = openPipe()
   setCloseOnExec(readFd)
   t.equal(flagsOf(readFd).closeOnExec, true)
@@ -120,7 +114,7 @@ t.test('setCloseOnExec, shutdownWrite and close do, or say what went wrong', asy
   })
 })
 
-t.test('errnos have names, and orThrow throws negative ones only', async (t) => {
+t.test('errnoName names errnos, and orThrow throws only for negative results', async (t) => {
   t.equal(errnoName(negated('EAGAIN')), 'EAGAIN')
   t.equal(errnoName(negated('EMFILE')), 'EMFILE')
   t.equal(errnoName(-9999), 'errno 9999')
@@ -135,14 +129,14 @@ t.test('errnos have names, and orThrow throws negative ones only', async (t) => 
   })
 })
 
-t.test('the parent death signal is set on Linux and passed over elsewhere', async (t) => {
+t.test('setParentDeathSignal: accepts a valid signal and throws for an invalid one', async (t) => {
   setParentDeathSignal('SIGKILL')
   t.equal(binding.parentDeathSignal(9999), negated('EINVAL'))
   t.throws(() => setParentDeathSignal('SIGNONSENSE' as 'SIGKILL'))
   binding.parentDeathSignal(0)
 })
 
-t.test('native code is taken as built here, or else as shipped', async (t) => {
+t.test('nativeFile: prefers a local build to a prebuilt binary', async (t) => {
   const folder = shortDirectory(t)
   const built = join(folder, 'src/native/build/Release')
   const shipped = join(folder, 'prebuilds', `${process.platform}-${process.arch}`)
@@ -154,41 +148,44 @@ t.test('native code is taken as built here, or else as shipped', async (t) => {
   }
 })
 
-t.test('a system on which nobody has tried it is named', async (t) => {
+t.test('untestedWarning: names any system other than Linux', async (t) => {
   t.equal(untestedWarning('linux'), undefined)
   t.equal(untestedWarning('freebsd'), 'preforkd has not been tested on freebsd')
 })
 
-t.test('native code that is missing or broken is one sentence that says what to do', async (t) => {
-  const folder = shortDirectory(t)
-  const machine = `${process.platform}-${process.arch}`
-  const load = () => loadAddon<Binding>('preforkd', folder).pageSize()
-  t.throws(load, {
-    message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
-  })
-  t.equal(orWithout(load, 4_096), 4_096, 'which commands that start no server do without')
-  const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
-  const release = join(folder, 'src/native/build/Release')
-  mkdirSync(release, { recursive: true })
-  t.throws(load, {
-    message: `loading native code for ${machine} failed with no build found ${remedy}`,
-    exitCode: 1,
-  })
-  writeFileSync(join(release, 'preforkd.node'), 'not a library')
-  const error = t.throws(load, SystemError) as SystemError
-  t.equal(
-    error.message,
-    `loading native code for ${machine} failed with ERR_DLOPEN_FAILED ${remedy}`,
-  )
-  t.type(error.cause, Error)
-})
+t.test(
+  'loadAddon: missing or broken native code gives a one-line error with a remedy',
+  async (t) => {
+    const folder = shortDirectory(t)
+    const machine = `${process.platform}-${process.arch}`
+    const load = () => loadAddon<Binding>('preforkd', folder).pageSize()
+    t.throws(load, {
+      message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
+    })
+    t.equal(orWithout(load, 4_096), 4_096, 'commands that start no server get the fallback')
+    const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
+    const release = join(folder, 'src/native/build/Release')
+    mkdirSync(release, { recursive: true })
+    t.throws(load, {
+      message: `loading native code for ${machine} failed with no build found ${remedy}`,
+      exitCode: 1,
+    })
+    writeFileSync(join(release, 'preforkd.node'), 'not a library')
+    const error = t.throws(load, SystemError) as SystemError
+    t.equal(
+      error.message,
+      `loading native code for ${machine} failed with ERR_DLOPEN_FAILED ${remedy}`,
+    )
+    t.type(error.cause, Error)
+  },
+)
 
-t.test('native code on a disk that allows no programs is said to be there', async (t) => {
+t.test('nativeFailure: recognizes a noexec mount', async (t) => {
   const cause = new Error('preforkd.node: failed to map segment from shared object')
   t.match(nativeFailure('ERR_DLOPEN_FAILED', cause).message, /mounted with noexec/)
 })
 
-t.test('Windows is refused in one sentence', async (t) => {
+t.test('nativeFile: rejects Windows with a one-line error', async (t) => {
   t.intercept(process, 'platform', { value: 'win32' })
   t.throws(() => nativeFile('launch'), {
     message: 'preforkd does not run on Windows; use WSL',
@@ -196,7 +193,7 @@ t.test('Windows is refused in one sentence', async (t) => {
   })
 })
 
-/** Whether this kernel lets a socket refuse descriptors (Linux 6.16). */
+/** Whether this kernel has SO_PASSRIGHTS (Linux 6.16). */
 function hasGuard(): boolean {
   const { readFd, writeFd } = openGuardedPipe('readFd')
   const isSocket = fstatSync(readFd).isSocket()
@@ -205,11 +202,15 @@ function hasGuard(): boolean {
   return isSocket
 }
 
-const skip = hasGuard() ? false : 'this kernel has only pipes'
-t.test('nobody can hold up who reads a guarded pipe, nor send descriptors', { skip }, async (t) => {
-  const { readFd, writeFd } = openGuardedPipe('readFd')
-  // The second process would lock a plain pipe, and the word of the first would never come.
-  const program = `
+const skip = hasGuard() ? false : 'this kernel lacks SO_PASSRIGHTS'
+t.test(
+  'guarded pipe: the writer can neither block the reader nor send descriptors',
+  { skip },
+  async (t) => {
+    const { readFd, writeFd } = openGuardedPipe('readFd')
+    // With a plain pipe, the forked process would hold its lock and the second write would never
+    // arrive.
+    const program = `
 import array, os, socket, time
 silent, other = socket.socketpair()
 try:
@@ -226,18 +227,19 @@ if locker == 0:
 time.sleep(0.3)
 os.write(1, b' and free')
 os.kill(locker, 9)`
-  const stdio = ['ignore', writeFd, 'ignore'] as const
-  const holder = spawn('python3', ['-c', program], { stdio: [...stdio] })
-  close(writeFd)
-  const buffer = Buffer.alloc(64)
-  let heard = ''
-  while (!heard.includes('free')) {
-    await until(() => isReadable(readFd), 'its word')
-    heard += buffer.toString('latin1', 0, read(readFd, buffer))
-  }
-  t.equal(heard, 'refused and free')
-  if (holder.exitCode === null) await once(holder, 'exit')
-  close(readFd)
-})
+    const stdio = ['ignore', writeFd, 'ignore'] as const
+    const holder = spawn('python3', ['-c', program], { stdio: [...stdio] })
+    close(writeFd)
+    const buffer = Buffer.alloc(64)
+    let heard = ''
+    while (!heard.includes('free')) {
+      await until(() => isReadable(readFd), "the writer's output")
+      heard += buffer.toString('latin1', 0, read(readFd, buffer))
+    }
+    t.equal(heard, 'refused and free')
+    if (holder.exitCode === null) await once(holder, 'exit')
+    close(readFd)
+  },
+)
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('the descriptor tests leave no descriptor open', nothingIsLeft)

@@ -1,4 +1,4 @@
-/** An errno may have two names, and Node.js knows each number by one of them. A failure of accept means the same by either. */
+/** Some errnos have two names. An accept error must be classified the same under either. */
 
 import { constants } from 'node:os'
 import t from 'tap'
@@ -8,7 +8,7 @@ import { errnoName, negated } from '../../src/system/errno.js'
 for (const name of Object.keys(constants.errno) as (keyof typeof constants.errno)[]) {
   const usual = errnoName(negated(name))
   if (usual === name) continue
-  t.test(`${name} is ${usual}`, async (t) => {
+  t.test(`accept errors: ${name} is classified like its alias ${usual}`, async (t) => {
     t.equal(classOfAcceptError(usual), classOfAcceptError(name))
   })
 }

@@ -1,4 +1,4 @@
-/** Whom kids run as, decided from made-up accounts: names, numbers, groups, and every refusal. */
+/** Resolving the kids' user against a fake user database: names, ids, groups and every error. */
 
 import { test } from 'tap'
 import type { Accounts } from '../../src/system/processes/accounts.js'
@@ -29,7 +29,7 @@ web:x:200:
 bad:x:-1:www
 `
 
-/** What programs know of those who are in no file. */
+/** The lookup tools' output for accounts that are not in /etc. */
 const elsewhere: Record<string, string> = {
   'getent passwd far': 'far:*:5000:5001:Far Away:/home/far:/bin/zsh\n',
   'id -P far': 'far:*:5000:5001::0:0:Far Away:/home/far:/bin/zsh\n',
@@ -71,22 +71,22 @@ const far = {
   changes: true,
 }
 
-test('a user is found by name or number, with all groups, its own first', async (t) => {
+test('identity: a user is found by name or uid, with its primary group first', async (t) => {
   t.strictSame(look({ user: 'www' }), www)
   t.strictSame(look({ user: 33 }), www)
 })
 
-test('group takes the place of the primary group, and the others stay', async (t) => {
+test('identity: group replaces the primary group and keeps the supplementary ones', async (t) => {
   t.strictSame(look({ user: 'www', group: 'web' }), { ...www, gid: 200, groups: [200, 4, 103] })
   t.strictSame(look({ user: 'www', group: 4 }), { ...www, gid: 4, groups: [4, 103] })
   t.strictSame(look({ user: 'www', group: 777 }), { ...www, gid: 777, groups: [777, 4, 103] })
 })
 
-test('an account without home and shell has / and none', async (t) => {
+test('identity: an account without home or shell gets / and no shell', async (t) => {
   t.match(look({ user: 'bare' }), { gid: 35, groups: [35, 103], home: '/', shell: undefined })
 })
 
-test('those who are in no file are asked for', async (t) => {
+test('identity: accounts outside /etc are found with getent and id', async (t) => {
   t.strictSame(look({ user: 'far' }), far)
   t.strictSame(look({ user: 5000 }), far)
   const farers = { ...far, gid: 5002, groups: [5002, 33] }
@@ -94,7 +94,7 @@ test('those who are in no file are asked for', async (t) => {
   t.strictSame(look({ user: 'www', group: 'farers' })?.groups, [5002, 4, 103])
 })
 
-test('a number that the system does not know will do, with a group', async (t) => {
+test('identity: an unknown uid is accepted together with a group', async (t) => {
   t.strictSame(look({ user: 777, group: 888 }), {
     uid: 777,
     gid: 888,
@@ -106,12 +106,12 @@ test('a number that the system does not know will do, with a group', async (t) =
   })
 })
 
-test('without user kids are who the parent is', async (t) => {
+test("identity: without user, kids keep the parent's", async (t) => {
   for (const uid of [0, 33]) t.equal(look({}, uid), undefined)
-  t.equal(look({ group: 'www' }, 33), undefined, 'its own group may be said')
+  t.equal(look({ group: 'www' }, 33), undefined, "the parent's own group may be given")
 })
 
-test('who is that user already changes nothing', async (t) => {
+test('identity: naming the current user changes nothing', async (t) => {
   t.match(look({ user: 'www' }, 33), { uid: 33, gid: 33, changes: false, groups: [] })
   t.match(look({ user: 'www', group: 33 }, 33), { changes: false })
   t.match(look({ user: 'www' }, 33, 4), { gid: 4, changes: false })
@@ -149,7 +149,7 @@ for (const [options, uid, sentence] of [
   [{ user: 777 }, 1000, /^user 777 is not the user who started preforkd/],
   [{ user: 'www', group: 'adm' }, 33, /^group "adm" is not the group that preforkd runs as/],
 ] as const) {
-  test(`uid ${uid} is refused ${JSON.stringify(options)}`, async (t) => {
+  test(`identity: as uid ${uid}, ${JSON.stringify(options)} is rejected`, async (t) => {
     t.match(
       refusal(() => look(options, uid)),
       sentence,
@@ -157,7 +157,7 @@ for (const [options, uid, sentence] of [
   })
 }
 
-test('the system is asked once for each set of options', async (t) => {
+test('identityOf: caches the result per options object', async (t) => {
   const user = process.geteuid?.() === 0 ? 'nobody' : process.geteuid?.()
   const options = { user }
   const identity = identityOf(options)
@@ -167,7 +167,7 @@ test('the system is asked once for each set of options', async (t) => {
   t.strictSame(identityOf({ ...options }), identity)
 })
 
-test('only root without user is worth a warning', async (t) => {
+test('identityWarning: warns only for root without user', async (t) => {
   t.match(identityWarning({}, 0), /^kids run as root, like their parent: set user to /)
   t.equal(identityWarning({ user: 'www' }, 0), undefined)
   t.equal(identityWarning({}, 33), undefined)

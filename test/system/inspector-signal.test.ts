@@ -1,11 +1,11 @@
-/** The signal by which the parent opens the inspector of a kid. */
+/** The signal with which the parent opens a kid's inspector. */
 
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 
 const modules = new URL('../../.tap/src/system/processes/inspector-signal.js', import.meta.url)
 
-t.test('a process that ends does not hear it any more', async (t) => {
+t.test('inspector signal: is ignored once the process is exiting', async (t) => {
   const code = `
     import { expectsInspectorSignal, obeyInspectorSignal } from ${JSON.stringify(modules.href)}
     const tell = () => console.log(expectsInspectorSignal(process.pid))

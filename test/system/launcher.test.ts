@@ -1,4 +1,4 @@
-/** The launcher itself, without a server: what it gives a program, in which order, and what it says when it cannot. */
+/** The launcher without a server: what it sets up for a program, and its errors. */
 
 import { spawnSync } from 'node:child_process'
 import { closeSync, copyFileSync, openSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,58 +8,61 @@ import { wordsOf } from '../../src/system/processes/launcher.js'
 import { shortDirectory } from '../harness/places.js'
 import { can, isLinux, launch, launcher, notAsRoot, somebody } from './launching.js'
 
-/** Prints a shell's own descriptors; that of the directory is not open any more when it is asked for. */
+/**
+ * Prints a shell's descriptors. `test -e` drops that of the directory listing, which is closed by
+ * then.
+ */
 const script = 'for fd in /dev/fd/*; do test -e "$fd" && basename "$fd"; done'
 const listDescriptors = ['sh', '-c', script]
 
-test('a program gets its arguments as they are, and its exit code and output are passed on', async (t) => {
+test('launcher: passes arguments, output and exit code through unchanged', async (t) => {
   const args = ['-n', '--', '', 'a b', '$HOME', "it's"]
   const script = 'printf "<%s>" "$@"; echo err >&2; exit 7'
   const { code, out, said } = launch({}, ['sh', '-c', script, 'sh', ...args])
   t.strictSame([code, out, said], [7, args.map((each) => `<${each}>`).join(''), 'err\n'])
 })
 
-/** Descriptors from 3 on that a careless parent has open. */
+/** Stray descriptors that a careless parent has left open. */
 const strays = Array.from({ length: 1001 }, (_, fd): 'ignore' | 'pipe' | number => {
   if ([3, 4, 5, 20, 251, 1000].includes(fd)) return 0
-  // What is passed over is closed in the new process.
+  // Entries set to 'ignore' are closed in the new process.
   return fd === 1 || fd === 2 ? 'pipe' : 'ignore'
 })
 
-test('all descriptors are closed but those meant', async (t) => {
+test('launcher: closes all descriptors beyond the requested ones', async (t) => {
   const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strays })
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 
-// With -D the tracer gets out of the way, and the launcher is our own.
+// With -D, strace runs as a grandchild, so the launcher stays our direct child.
 const oldKernel = ['strace', '-D', '-f', '-qq', '-o', '/dev/null']
 oldKernel.push('-e', 'inject=close_range:error=ENOSYS', '--')
-test('and on a kernel that cannot close a range', {
+test('launcher: closes descriptors on a kernel without close_range', {
   skip: !isLinux ? 'needs Linux' : can(...oldKernel, 'true') ? false : 'needs strace',
 }, async (t) => {
   const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strays, by: oldKernel })
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 
-test('LISTEN_PID is the number of the program, and the rest of the environment stays', async (t) => {
+test("launcher: sets LISTEN_PID to the program's pid, and keeps the other variables", async (t) => {
   const env = { PATH: process.env.PATH, A: 'b' }
   const look = ['sh', '-c', 'test "$LISTEN_PID" = $$ && echo mine; echo "$A"']
   const handed = { ...env, LISTEN_FDS: '1', LISTEN_PID: '1' }
   t.equal(launch({}, look, { env: handed }).out, 'mine\nb\n')
-  t.equal(launch({}, look, { env }).out, 'b\n', 'where nothing is handed on there is none')
+  t.equal(launch({}, look, { env }).out, 'b\n', 'LISTEN_PID is not set without LISTEN_FDS')
 })
 
-test('no variable of the program has an effect on the launcher', {
+test("launcher: is not affected by the program's variables", {
   skip: !isLinux && 'needs Linux',
 }, async (t) => {
-  // The loader of glibc complains of it once for each program that it starts with this.
+  // glibc's loader prints one warning for each program that starts with this variable.
   const env = { PATH: process.env.PATH, LD_PRELOAD: '/no-such.so' }
   const { said } = launch({}, ['true'], { env })
   const expected = spawnSync('true', [], { env, encoding: 'utf8' }).stderr
   t.equal(said, expected)
 })
 
-test('a program that is open runs, whether or not it has a name by now', {
+test('launcher: runs a program from a descriptor, even after it is unlinked', {
   skip: !isLinux && 'needs Linux',
 }, async (t) => {
   const file = join(t.testdir(), 'program')
@@ -75,30 +78,30 @@ test('a program that is open runs, whether or not it has a name by now', {
   closeSync(fd)
 })
 
-test('umask and directory are as given, or stay', async (t) => {
+test('launcher: applies umask and chdir only if they are given', async (t) => {
   const look = ['sh', '-c', 'umask; pwd -P']
   t.equal(launch({ umask: 0o27, chdir: '/usr' }, look).out, '0027\n/usr\n')
   t.equal(launch({ umask: 0 }, look, { cwd: '/' }).out, '0000\n/\n')
 })
 
-test('user and groups are changed for good', { skip: notAsRoot }, async (t) => {
+test('launcher: switches the user and groups', { skip: notAsRoot }, async (t) => {
   const { out } = launch({ identity: somebody }, ['sh', '-c', 'id -u; id -g; id -G'])
   t.equal(out, '12345\n23456\n23456 34567\n')
 })
 
-test('the directory is entered as the user', { skip: notAsRoot }, async (t) => {
+test('launcher: changes directory as the new user', { skip: notAsRoot }, async (t) => {
   const directory = shortDirectory(t)
   const { code, said } = launch({ chdir: directory, identity: somebody }, ['true'])
   t.equal(code, 126)
   t.equal(said, `preforkd kid: cannot enter the directory ${directory}: Permission denied\n`)
 })
 
-test('a file that the user may not read is named', { skip: notAsRoot }, async (t) => {
+test('launcher: names a file that the user cannot read', { skip: notAsRoot }, async (t) => {
   const directory = shortDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '')
   const missing = launch({ reads: ['/', '/no-such-file'], identity: somebody }, ['true'])
-  t.match(missing, { code: 0, said: '' }, 'what is missing is for the program to say')
+  t.match(missing, { code: 0, said: '' }, 'a missing file is left for the program to report')
   const { code, said } = launch({ reads: ['/', file], identity: somebody }, ['true'])
   t.equal(code, 126)
   t.match(
@@ -107,13 +110,15 @@ test('a file that the user may not read is named', { skip: notAsRoot }, async (t
   )
 })
 
-test('a user without a change is still denied new privileges', { skip: !isLinux }, async (t) => {
+test('launcher: sets no_new_privs even if the user does not change', {
+  skip: !isLinux,
+}, async (t) => {
   const look = ['grep', 'NoNewPrivs', '/proc/self/status']
   t.match(launch({ identity: { ...somebody, changes: false } }, look).out, /\t1\n/)
   t.match(launch({}, look).out, /\t0\n/)
 })
 
-test('where it cannot, it says one sentence and starts nothing', async (t) => {
+test('launcher: on failure, prints one line and starts nothing', async (t) => {
   const directory = shortDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '', { mode: 0o644 })
@@ -122,7 +127,8 @@ test('where it cannot, it says one sentence and starts nothing', async (t) => {
     [{}, [file], 126, `cannot execute ${file}: Permission denied`],
     [{ chdir: file }, ['true'], 126, `cannot enter the directory ${file}: Not a directory`],
   ] as const) {
-    // Not one of PATH's directories that only root may look into, which would be the reason given.
+    // Use a plain PATH, because a directory that only root can search would change the error to
+    // EACCES.
     t.match(launch(how, program, { env: { PATH: '/usr/bin:/bin' } }), {
       code,
       out: '',
@@ -131,7 +137,7 @@ test('where it cannot, it says one sentence and starts nothing', async (t) => {
   }
 })
 
-test('a parent that is not its own ends it', async (t) => {
+test('launcher: exits if its parent is not the expected one', async (t) => {
   const args = ['-p', '999999999', '-k', '3', '--', 'echo', 'started']
   const { status, stdout, stderr } = spawnSync(launcher, args, { encoding: 'utf8' })
   t.equal(status, 126)
@@ -140,7 +146,7 @@ test('a parent that is not its own ends it', async (t) => {
 })
 
 const newPids = ['unshare', '--pid', '--fork', '--kill-child']
-test('a parent that is the first process of a container is a parent', {
+test('launcher: accepts pid 1 of a container as its parent', {
   skip: can(...newPids, 'true') ? false : 'needs unshare',
 }, async (t) => {
   const command = `env :LISTEN_FDS=1 :PATH="$PATH" "$0" -p 1 -k 3 -- sh -c 'echo $LISTEN_PID $$'; echo $?`
@@ -149,7 +155,7 @@ test('a parent that is the first process of a container is a parent', {
   t.equal(stdout, '2 2\n0\n')
 })
 
-test('arguments that could leave root as it is are refused', async (t) => {
+test('launcher: rejects arguments that could leave the program as root', async (t) => {
   const rest = ['-p', String(process.pid), '-k', '3', '--', 'echo', 'started']
   for (const args of [
     ['-u', '0', '-g', '1', '-G', '1'],
@@ -169,7 +175,7 @@ test('arguments that could leave root as it is are refused', async (t) => {
     ['-k', '2'],
     ['-x'],
   ]) {
-    // What comes later counts, so the wrong one of two stands behind.
+    // The last occurrence of a flag wins, so put the invalid one last.
     const line = [...rest.slice(0, 4), ...args, ...rest.slice(4)]
     const { status, stdout, stderr } = spawnSync(launcher, line, { encoding: 'utf8' })
     t.match({ status, stdout }, { status: 126, stdout: '' }, args.join(' '))
@@ -177,20 +183,20 @@ test('arguments that could leave root as it is are refused', async (t) => {
   }
 })
 
-// What a container may take from root, and what root may have set itself.
+// Capabilities that a container may drop, and securebits that root may set.
 for (const [title, by, sentence] of [
   [
-    'root that may not change groups starts nothing',
+    'launcher: starts nothing without CAP_SETGID',
     ['setpriv', '--bounding-set', '-setgid', '--inh-caps', '-setgid'],
     'cannot set the supplementary groups: Operation not permitted',
   ],
   [
-    'root that may not change users starts nothing',
+    'launcher: starts nothing without CAP_SETUID',
     ['setpriv', '--bounding-set', '-setuid', '--inh-caps', '-setuid'],
     'cannot set the user: Operation not permitted',
   ],
   [
-    'if the rights of root remain after the change of user, nothing is started',
+    "launcher: starts nothing if root's capabilities survive the change of user",
     ['setpriv', '--securebits', '+no_setuid_fixup'],
     'cannot drop root permanently: it can be regained; check the capabilities and securebits',
   ],
@@ -204,7 +210,7 @@ for (const [title, by, sentence] of [
   })
 }
 
-test('a line is run as the shell would run it, and a single program takes the place of the shell', async (t) => {
+test('splitCommand: a line runs as in a shell, and a single program replaces the shell', async (t) => {
   const ran = (line: string) => {
     const [program, args] = wordsOf(line)
     return launch({}, [program, ...args]).out.trimEnd()
@@ -214,7 +220,7 @@ test('a line is run as the shell would run it, and a single program takes the pl
   for (const line of ["perl -e 'a; b'", 'serve "a & \\" b" 2>&1', 'find . -exec true \\;']) {
     t.strictSame(wordsOf(line), ['/bin/sh', ['-c', `exec ${line}`]])
   }
-  // It may begin with exec or with variables.
+  // The line may start with exec or with variable assignments.
   for (const before of ['', 'exec ', 'A=1 ', ' exec A="1 2" B= ']) {
     const value = /A="?([\d ]+)\b/.exec(before)?.[1] ?? ''
     t.equal(ran(`${before}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, before)

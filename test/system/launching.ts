@@ -1,4 +1,4 @@
-/** Runs the launcher without a server, for the tests of what it gives to a program. */
+/** Runs the launcher without a server, for tests of what it gives a program. */
 
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process'
 import type { Identity } from '../../src/system/processes/identity.js'
@@ -17,7 +17,7 @@ const plain: Launch = {
   identity: undefined,
 }
 
-/** A user whom no system knows. */
+/** A user that exists on no system. */
 export const somebody: Identity = {
   uid: 12_345,
   gid: 23_456,
@@ -32,7 +32,7 @@ export const launcher = findLauncher()
 export const isLinux = process.platform === 'linux'
 export const notAsRoot = process.geteuid?.() === 0 ? false : 'needs root'
 
-/** Runs a program by the launcher; `by` is a program and its arguments that runs the launcher in turn. */
+/** Runs a program through the launcher. `wrapper` is an optional command that runs the launcher. */
 export function launch(
   how: Partial<Launch>,
   program: readonly string[],
@@ -49,7 +49,7 @@ export function launch(
   return { code: result.status, signal: result.signal, out: result.stdout, said: result.stderr }
 }
 
-/** Whether a program that some tests need is there and may do its work here. */
+/** Whether a command that some tests need is installed and succeeds here. */
 export function can(...command: readonly string[]): boolean {
   const [program = '', ...args] = command
   return spawnSync(program, args).status === 0

@@ -1,4 +1,4 @@
-/** What a program of another user does not get from root, beside its descriptors and variables: keys, rights, protection. */
+/** A program of another user inherits none of root's capabilities, keys or OOM protection. */
 
 import { test } from 'tap'
 import { can, isLinux, launch, notAsRoot, somebody } from './launching.js'
@@ -6,7 +6,7 @@ import { can, isLinux, launch, notAsRoot, somebody } from './launching.js'
 const needs = (...command: readonly string[]) =>
   (!isLinux && 'needs Linux') || notAsRoot || (!can(...command) && `needs ${command[0]}`)
 
-test('no capability is left in any set', {
+test('dropping privileges: clears every capability set', {
   skip: needs('setpriv', '--inh-caps', '+chown', 'true'),
 }, async (t) => {
   const look = ['grep', '^Cap', '/proc/self/status']
@@ -18,10 +18,10 @@ test('no capability is left in any set', {
   )
 })
 
-/** The numbers of the calls `keyctl` and `add_key`. */
+/** The system call numbers of `keyctl` and `add_key`. */
 const [keyctl, addKey] = process.arch === 'arm64' ? [219, 217] : [250, 248]
 
-/** Puts a key into a new session keyring, and turns into the rest of its arguments. */
+/** Adds a key to a new session keyring, then execs its arguments. */
 const withKey = [
   'perl',
   '-e',
@@ -31,18 +31,18 @@ const withKey = [
    exec @ARGV`,
 ]
 
-test('the keys of its session are not those of root', {
+test("dropping privileges: root's session keyring is not inherited", {
   skip: needs(...withKey, 'true'),
 }, async (t) => {
-  // It lists the keys that the reader may see, because they are its own or in its session.
+  // /proc/keys lists the keys that the reader owns or has in its session.
   const look = ['sh', '-c', 'grep -c preforkd-test /proc/keys']
   const kept = launch({}, look, { by: withKey }).out
-  // Those of an earlier run stay a moment longer.
+  // Keys from an earlier run may linger briefly.
   t.ok(Number(kept) >= 1, 'the same user keeps them', { kept })
   t.match(launch({ identity: somebody }, look, { by: withKey }), { out: '0\n' })
 })
 
-test('it is not protected when memory runs out, even if root is', {
+test("dropping privileges: root's OOM protection is not inherited", {
   skip: needs('choom', '-n', '-500', '--', 'true'),
 }, async (t) => {
   const look = ['cat', '/proc/self/oom_score_adj']

@@ -1,4 +1,4 @@
-/** Whether a pool fits under the limit of descriptors. */
+/** Whether a pool fits within the descriptor limit. */
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
@@ -6,13 +6,13 @@ import { descriptorLimit, descriptorsWarning } from '../../src/system/processes/
 
 const demand = { maxKids: 16, slots: 1, listen: ['one'] }
 
-test('a pool that fits is no warning', async (t) => {
+test('descriptorsWarning: none if the pool fits', async (t) => {
   t.equal(descriptorsWarning(demand, 1024), undefined)
   t.equal(descriptorsWarning(demand, 137), undefined, '40, one for the listener, 96 for the kids')
   t.equal(descriptorsWarning({ ...demand, maxKids: 65_535 }, Number.POSITIVE_INFINITY), undefined)
 })
 
-test('kids, listeners and slots beyond the limit are, with what to do', async (t) => {
+test('descriptorsWarning: names the option that exceeds the limit, and a remedy', async (t) => {
   t.equal(
     descriptorsWarning(demand, 136),
     'maxKids (16) needs 137 descriptors in the parent, 6 for each kid, but the limit is 136: raise it (ulimit -n, or LimitNOFILE= in systemd) or lower maxKids',
@@ -25,7 +25,7 @@ test('kids, listeners and slots beyond the limit are, with what to do', async (t
   )
 })
 
-test('the limit is that of this process, which Node.js has raised to the hard one', async (t) => {
+test("descriptorLimit: is this process's soft limit, which Node.js raised to the hard one", async (t) => {
   t.ok(descriptorLimit() > 100)
   if (process.platform !== 'linux') return
   const limits = readFileSync('/proc/self/limits', 'latin1')

@@ -1,4 +1,4 @@
-/** TCP listeners: the queue's length, accepting, flags, families and what goes wrong. */
+/** TCP listeners: backlog length, accept, flags, address families and errors. */
 
 import { setImmediate } from 'node:timers/promises'
 import t, { type Test } from 'tap'
@@ -25,7 +25,7 @@ import { anyPort, connection, listening, portOf, queued } from './sockets.js'
 const nothingIsLeft = sameDescriptors()
 
 t.test(
-  'port 0 becomes the real port, the name stays, and all is close-on-exec and non-blocking',
+  'TCP listener: resolves port 0, keeps its name, and is close-on-exec and non-blocking',
   async (t) => {
     const { listener, fd } = await connection(t)
     const port = portOf(listener)
@@ -46,7 +46,7 @@ t.test(
 )
 
 t.test(
-  'waiting is the length of the queue, or 1 and 0 where that is not known, or an errno',
+  'backlogLength: is the exact length, or 0 or 1 if that is unknown, or an errno',
   async (t) => {
     const listener = await openListener(anyPort, 128)
     const unknown = { ...listener, depthKnown: false }
@@ -55,7 +55,7 @@ t.test(
     t.strictSame(depths(), [0, 0])
     const sockets = []
     for (let n = 1; n <= 20; n++) sockets.push(await queued(t, listener))
-    // It still counts, and accept succeeds on it.
+    // A reset connection still counts, and accept still returns it.
     sockets[0]?.resetAndDestroy()
     for (let n = 20; n > 0; n--) {
       t.strictSame(depths(), [n, 1])
@@ -73,7 +73,7 @@ t.test(
   },
 )
 
-t.test('a retired listener is closed for those who share it too', async (t) => {
+t.test('retireListener: also stops the copies that kids hold', async (t) => {
   if (process.platform !== 'linux') return t.pass('Linux only')
   const listener = await openListener(anyPort, 8)
   const ofKid = binding.duplicate(listener.fd, 3)
@@ -85,16 +85,16 @@ t.test('a retired listener is closed for those who share it too', async (t) => {
   close(ofKid)
 })
 
-t.test('a listener that was handed in goes on taking clients for its owner', async (t) => {
+t.test('refuseNewClients: leaves an inherited listener alone', async (t) => {
   const listener = await listening(t)
   t.equal(refuseNew({ ...listener, inherited: true }), false)
   await queued(t, listener)
-  t.equal(refuseNew(listener), process.platform === 'linux', 'one of our own does not')
+  t.equal(refuseNew(listener), process.platform === 'linux', 'our own listener does refuse')
 })
 
 for (const host of ['127.0.0.1', '::']) {
   t.test(
-    `refuseNew on ${host} keeps the backlog, and lets no new client in`,
+    `refuseNewClients: on ${host}, keeps the backlog and admits no new client`,
     {
       skip: process.platform !== 'linux' && 'needs Linux',
     },
@@ -111,46 +111,46 @@ for (const host of ['127.0.0.1', '::']) {
         (socket) => void socket.destroy(),
         (error) => error.code,
       )
-      // By then it has sent its SYN, which loopback delivers within connect().
+      // By then it has sent its SYN, which loopback delivers inside connect().
       await setImmediate()
       early.write('x')
       const fd = accept(listener.fd)
       await until(() => binding.peek(fd, Buffer.alloc(1)) === 1)
       t.equal(waiting(listener), 0, 'the late client is not in the backlog')
       close(fd)
-      // If its SYN was dropped, it is refused when it sends that again.
+      // If its SYN was dropped, the retransmission is refused.
       binding.shutdownRead(listener.fd)
       t.equal(await late, 'ECONNREFUSED')
     },
   )
 }
 
-t.test('a host name is looked up', async (t) => {
+t.test('TCP listener: resolves a host name', async (t) => {
   const { address } = await listening(t, { ...anyPort, host: 'localhost' })
   t.match(address, { host: /^(127\.0\.0\.1|::1)$/ })
 })
 
-t.test('a listener for all addresses has clients of both families', async (t) => {
+t.test('TCP listener: :: accepts both IPv4 and IPv6', async (t) => {
   const listener = await listening(t, { ...anyPort, host: '::' })
   const port = portOf(listener)
   t.equal(formatListenAddress(listener.address), `[::]:${port}`)
   for (const host of ['127.0.0.1', '::1']) await queued(t, listener, { ...anyPort, host, port })
 })
 
-/** The addresses at which a port alone listens. */
+/** Opens a bare port and returns its addresses. */
 async function loopback(t: Test, port: number) {
   const listeners = await openListeners([{ kind: 'loopback', name: 'web', port }], 8)
   t.teardown(() => listeners.forEach(closeListener))
   return listeners.map(({ address }) => address as { host: string; port: number })
 }
 
-t.test('a port alone listens at both addresses of this machine', async (t) => {
+t.test('bare port: listens on 127.0.0.1 and ::1', async (t) => {
   const [four, six] = await loopback(t, 0)
   t.match(four, { host: '127.0.0.1' })
   t.match(six, { host: '::1', port: four?.port })
 })
 
-t.test('a port that another server has at one of them is refused', async (t) => {
+t.test('bare port: fails if another server has it on ::1', async (t) => {
   const port = portOf(await listening(t, { ...anyPort, host: '::1' }))
   const before = descriptorsOf()
   await t.rejects(loopback(t, port), {
@@ -159,7 +159,10 @@ t.test('a port that another server has at one of them is refused', async (t) => 
   t.same(descriptorsOf(), before)
 })
 
-/** Listeners at the same port, one for each family. Another program may have chosen that port for IPv4. */
+/**
+ * Opens an IPv6-only and an IPv4 listener on the same port. Retries, because another program may
+ * have that IPv4 port.
+ */
 async function openedForEach(t: Test, tries = 10): Promise<[six: Listener, four: Listener]> {
   const six = await listening(t, { ...anyPort, host: '::', ipv6Only: true })
   try {
@@ -170,7 +173,7 @@ async function openedForEach(t: Test, tries = 10): Promise<[six: Listener, four:
   }
 }
 
-t.test('a listener for IPv6 alone leaves the port free for IPv4', async (t) => {
+t.test('TCP listener: ipv6Only leaves the port free for IPv4', async (t) => {
   const [six, four] = await openedForEach(t)
   const port = portOf(six)
   t.equal(formatListenAddress(six.address), `[::]:${port}?ipv6only=1`)
@@ -179,7 +182,7 @@ t.test('a listener for IPv6 alone leaves the port free for IPv4', async (t) => {
   t.equal(waiting(four), 0)
 })
 
-t.test('a port with connections of a former server in TIME_WAIT can be had', async (t) => {
+t.test('TCP listener: can reuse a port with connections in TIME_WAIT', async (t) => {
   const first = await openListener(anyPort, 8)
   const socket = (await queued(t, first)).resume()
   close(accept(first.fd))
@@ -189,7 +192,7 @@ t.test('a port with connections of a former server in TIME_WAIT can be had', asy
 })
 
 t.test(
-  'each failure is one sentence with the address and a remedy, and leaves nothing open',
+  'TCP listener: each failure has the address and a remedy, and leaks no descriptor',
   async (t) => {
     const port = portOf(await listening(t))
     const cases = [
@@ -221,16 +224,19 @@ t.test(
   },
 )
 
-t.test('the system calls trust their caller but refuse what does not convert', async (t) => {
-  t.throws(() => binding.accept('3' as unknown as number), TypeError)
-  t.throws(() => binding.read(0, 'text' as unknown as Uint8Array), TypeError)
-  t.throws(() => (binding.listen as (fd: number) => number)(3), TypeError)
-  t.equal(binding.socket(5 as 4), negated('EAFNOSUPPORT'))
-  t.equal(binding.bindTcp(0, 'localhost', 1), negated('EINVAL'))
-  t.equal(binding.setOption(0, 'SO_NONSENSE' as 'SO_REUSEADDR', 1), negated('ENOPROTOOPT'))
-  t.equal(binding.getSocketName(-1), negated('EBADF'))
-  t.equal(binding.getPeerName(-1), negated('EBADF'))
-  t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
-})
+t.test(
+  'addon: throws for arguments that do not convert, and returns errnos for invalid values',
+  async (t) => {
+    t.throws(() => binding.accept('3' as unknown as number), TypeError)
+    t.throws(() => binding.read(0, 'text' as unknown as Uint8Array), TypeError)
+    t.throws(() => (binding.listen as (fd: number) => number)(3), TypeError)
+    t.equal(binding.socket(5 as 4), negated('EAFNOSUPPORT'))
+    t.equal(binding.bindTcp(0, 'localhost', 1), negated('EINVAL'))
+    t.equal(binding.setOption(0, 'SO_NONSENSE' as 'SO_REUSEADDR', 1), negated('ENOPROTOOPT'))
+    t.equal(binding.getSocketName(-1), negated('EBADF'))
+    t.equal(binding.getPeerName(-1), negated('EBADF'))
+    t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
+  },
+)
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('the TCP listener tests leave no descriptor open', nothingIsLeft)

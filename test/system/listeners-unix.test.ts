@@ -1,4 +1,6 @@
-/** Unix listeners: stale, occupied and foreign paths, modes, and whose file is unlinked. */
+/**
+ * Unix listeners: stale, occupied and non-socket paths, modes, owners, and which file is unlinked.
+ */
 
 import {
   chmodSync,
@@ -35,7 +37,7 @@ function at(path: string, mode?: number) {
   return mode === undefined ? address : { ...address, mode }
 }
 
-/** A socket file that nobody listens on. */
+/** Creates a socket file that nothing listens on. */
 function leaveStale(path: string): void {
   const fd = binding.socket(1)
   binding.bindUnix(fd, path)
@@ -57,9 +59,9 @@ async function refusal(
 }
 
 t.test(
-  'a stale socket is replaced, a connection arrives, and closing removes the path',
+  'Unix listener: replaces a stale socket, accepts, and unlinks its path on close',
   async (t) => {
-    // As long as a path may be.
+    // The maximum length of a socket path.
     const path = `${shortDirectory(t)}/`.padEnd(107, 'x')
     await refusal(
       t,
@@ -79,7 +81,7 @@ t.test(
   },
 )
 
-t.test('the mode is applied, whatever the umask, which stays', async (t) => {
+t.test('Unix listener: applies mode whatever the umask, and restores the umask', async (t) => {
   const umask = process.umask(0o077)
   t.teardown(() => process.umask(umask))
   for (const mode of [0o600, 0o660, 0o666]) {
@@ -90,34 +92,38 @@ t.test('the mode is applied, whatever the umask, which stays', async (t) => {
   t.equal(process.umask(), 0o077)
 })
 
-/** Name and number of the first account in a file that is not root. */
+/** The name and id of the first non-root entry in a file. */
 function firstIn(file: string): [name: string, id: number] {
   const [, name = '', id] = /^([^:\n]+):[^:]*:([1-9]\d*):/m.exec(readFileSync(file, 'latin1')) ?? []
   return [name, Number(id)]
 }
 
-t.test('the owner is applied, by name or by number, beside the mode', { skip }, async (t) => {
-  const [[user, uid], [group, gid]] = [firstIn('/etc/passwd'), firstIn('/etc/group')]
-  for (const [owner, expected] of [
-    [{ user }, { uid, gid: 0 }],
-    [{ group }, { uid: 0, gid }],
-    [
-      { user, group },
-      { uid, gid },
-    ],
-    [
-      { user: '54321', group: '54322' },
-      { uid: 54_321, gid: 54_322 },
-    ],
-  ] as const) {
-    const path = join(shortDirectory(t), 's')
-    await listening(t, { ...at(path, 0o640), ...owner })
-    const { uid, gid, mode } = statSync(path)
-    t.same({ uid, gid, mode: mode & 0o777 }, { ...expected, mode: 0o640 })
-  }
-})
+t.test(
+  'Unix listener: applies the owner by name or id, together with the mode',
+  { skip },
+  async (t) => {
+    const [[user, uid], [group, gid]] = [firstIn('/etc/passwd'), firstIn('/etc/group')]
+    for (const [owner, expected] of [
+      [{ user }, { uid, gid: 0 }],
+      [{ group }, { uid: 0, gid }],
+      [
+        { user, group },
+        { uid, gid },
+      ],
+      [
+        { user: '54321', group: '54322' },
+        { uid: 54_321, gid: 54_322 },
+      ],
+    ] as const) {
+      const path = join(shortDirectory(t), 's')
+      await listening(t, { ...at(path, 0o640), ...owner })
+      const { uid, gid, mode } = statSync(path)
+      t.same({ uid, gid, mode: mode & 0o777 }, { ...expected, mode: 0o640 })
+    }
+  },
+)
 
-t.test('an owner that does not exist is refused before anything is opened', async (t) => {
+t.test('Unix listener: an unknown owner is rejected before anything is opened', async (t) => {
   const path = join(shortDirectory(t), 's')
   for (const [which, name] of [
     ['user', 'no-such-name-here'],
@@ -130,7 +136,7 @@ t.test('an owner that does not exist is refused before anything is opened', asyn
   t.notOk(existsSync(path))
 })
 
-t.test('who may not give a file away is told so, and no file is left', { skip }, async (t) => {
+t.test('Unix listener: a denied chown is reported and leaves no file', { skip }, async (t) => {
   const path = join(shortDirectory(t), 's')
   chmodSync(dirname(path), 0o777)
   process.seteuid?.(54_321)
@@ -144,16 +150,19 @@ t.test('who may not give a file away is told so, and no file is left', { skip },
   t.notOk(existsSync(path))
 })
 
-t.test('a path in use by a running server is refused, also if its queue is full', async (t) => {
-  for (const backlog of [8, 0]) {
-    const path = join(shortDirectory(t), 's')
-    await queued(t, await listening(t, at(path), backlog))
-    await refusal(t, path, /already in use by a running server; /)
-    if (backlog > 0) await hangUp(await client({ path }))
-  }
-})
+t.test(
+  'Unix listener: rejects the path of a running server, even with a full backlog',
+  async (t) => {
+    for (const backlog of [8, 0]) {
+      const path = join(shortDirectory(t), 's')
+      await queued(t, await listening(t, at(path), backlog))
+      await refusal(t, path, /already in use by a running server; /)
+      if (backlog > 0) await hangUp(await client({ path }))
+    }
+  },
+)
 
-t.test('what is not a socket is never removed', async (t) => {
+t.test('Unix listener: never removes a file that is not a socket', async (t) => {
   const directory = shortDirectory(t)
   writeFileSync(join(directory, 'file'), 'precious')
   mkdirSync(join(directory, 'folder'))
@@ -171,7 +180,7 @@ t.test('what is not a socket is never removed', async (t) => {
   t.ok(existsSync(join(directory, 'target')))
 })
 
-t.test('each other failure is one sentence with the path and a remedy', async (t) => {
+t.test('Unix listener: directory errors name the path and a remedy', async (t) => {
   const directory = shortDirectory(t)
   writeFileSync(join(directory, 'file'), '')
   await refusal(t, join(directory, 'none', 's'), /its directory does not exist; create it/)
@@ -179,14 +188,14 @@ t.test('each other failure is one sentence with the path and a remedy', async (t
   t.same(readdirSync(directory), ['file'])
 })
 
-t.test('a failure after bind leaves no file', async (t) => {
+t.test('Unix listener: a failure after bind leaves no file', async (t) => {
   const path = join(shortDirectory(t), 's')
   const chmodFails = -1
   await t.rejects(openListener(at(path, chmodFails), 8), ListenError)
   t.notOk(existsSync(path))
 })
 
-t.test('closing does not remove a file that has replaced ours', async (t) => {
+t.test('Unix listener: closing does not remove a file that has replaced ours', async (t) => {
   const directory = shortDirectory(t)
   const path = join(directory, 's')
   const first = await openListener(at(path), 8)
@@ -204,7 +213,7 @@ t.test('closing does not remove a file that has replaced ours', async (t) => {
   t.ok(existsSync(path))
 })
 
-t.test('closing a listener whose path has gone is no failure', async (t) => {
+t.test('Unix listener: closing succeeds if the path is gone', async (t) => {
   const directory = shortDirectory(t)
   mkdirSync(join(directory, 'd'))
   const listener = await openListener(at(join(directory, 'd', 's')), 8)
@@ -213,12 +222,12 @@ t.test('closing a listener whose path has gone is no failure', async (t) => {
 })
 
 t.test(
-  'if many servers start at once on a stale path, exactly one gets it, and its path works',
+  'Unix listener: of many concurrent starts on a stale path, exactly one succeeds',
   async (t) => {
     const path = join(shortDirectory(t), 's')
     for (let round = 0; round < 10; round++) {
       leaveStale(path)
-      // The queue has room for those who ask whether the winner runs.
+      // Leave room in the backlog for the losers' probe connections.
       const tries = Array.from({ length: 20 }, () => openListener(at(path), 64))
       const results = await soon(Promise.allSettled(tries))
       const won = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
@@ -231,4 +240,4 @@ t.test(
   },
 )
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('the Unix listener tests leave no descriptor open', nothingIsLeft)

@@ -1,4 +1,7 @@
-/** What the tests of src/system look at: descriptors, their flags, the loop's handles; and bounded waiting. */
+/**
+ * Helpers for the tests of src/system: inspect descriptors and libuv handles, and wait with a
+ * timeout.
+ */
 
 import { readFileSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
@@ -8,34 +11,37 @@ import type { Test } from 'tap'
 import { fairNow } from '../harness/fair-time.js'
 import { descriptorsOf, patience, within } from '../harness/processes.js'
 
-/** A last test: the same descriptors are open as now. The file must have its process to itself. */
+/**
+ * Returns a final test that asserts that the same descriptors are open as now. The test file needs
+ * its own process.
+ */
 export function sameDescriptors(): (t: Test) => Promise<void> {
   const before = descriptorsOf()
   return async (t) => {
-    // What stays open is named below.
+    // Ignore a timeout, because the assertion below names what is still open.
     await until(() => descriptorsOf().length <= before.length).catch(() => {})
     t.strictSame(descriptorsOf(), before)
   }
 }
 
-/** The flags of a descriptor as the kernel shows them. */
+/** A descriptor's flags, from /proc/self/fdinfo. */
 export function flagsOf(fd: number): { nonBlocking: boolean; closeOnExec: boolean } {
   const line = /^flags:\s+([0-7]+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1'))
   const flags = Number.parseInt(line?.[1] ?? '', 8)
   return { nonBlocking: (flags & 0o4000) !== 0, closeOnExec: (flags & 0o2000000) !== 0 }
 }
 
-/** How many uv_poll_t handles the loop has that are not yet closed. */
+/** The number of open uv_poll_t handles. */
 export function pollHandles(): number {
   const report = process.report?.getReport() as unknown as { libuv: { type: string }[] }
   return report.libuv.filter((handle) => handle.type === 'poll').length
 }
 
 setFlagsFromString('--expose-gc')
-/** Collects all garbage. */
+/** Forces a garbage collection. */
 export const collect: () => void = runInNewContext('gc')
 
-/** Resolves once `done`, asked in every turn of the loop; rejects when it takes too long. */
+/** Polls `done` in every event loop turn. Rejects after a timeout. */
 export async function until(done: () => boolean): Promise<void> {
   const begun = fairNow()
   while (!done()) {
@@ -44,22 +50,22 @@ export async function until(done: () => boolean): Promise<void> {
   }
 }
 
-/** One turn of the event loop. */
+/** Waits for one turn of the event loop. */
 export function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/** Enough turns for an event to have come, had there been one. */
+/** Waits long enough for any pending event to fire. */
 export async function someTurns(): Promise<void> {
   for (let n = 0; n < 5; n++) await turn()
 }
 
-/** The promise, bounded. */
+/** Adds a timeout to a promise. */
 export function soon<T>(promise: Promise<T>): Promise<T> {
   return within(promise, 'it')
 }
 
-/** A connected client. */
+/** Connects a client. */
 export function client(options: NetConnectOpts): Promise<Socket> {
   return soon(
     new Promise((resolve, reject) => {
@@ -67,7 +73,7 @@ export function client(options: NetConnectOpts): Promise<Socket> {
       socket.once('error', reject)
       socket.once('connect', () => {
         socket.off('error', reject)
-        // A reset at the end is nothing to a test.
+        // Tests do not care about a reset at the end.
         socket.on('error', () => {})
         resolve(socket)
       })

@@ -1,4 +1,4 @@
-/** What the kernel tells of a process and does for it: its death, and failures that must not pass in silence. */
+/** Process handles report a death, and failed prctl calls are not ignored. */
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,41 +10,41 @@ import { someTurns } from './observe.js'
 
 const notLinux = process.platform !== 'linux' && 'only Linux has it'
 
-t.test('a handle tells once that its process has died', { skip: notLinux }, async (t) => {
-  const child = spawn('sleep', ['60'], { stdio: 'ignore' })
-  const ended = once(child, 'exit')
-  let told = 0
-  const handle = ProcessHandle.open(child.pid as number, () => told++)
-  t.teardown(() => handle?.close())
-  await someTurns()
-  t.equal(told, 0)
-  t.ok(handle?.signal('SIGKILL'))
-  await ended
-  await until(() => told > 0, 'the news of its death')
-  await someTurns()
-  t.equal(told, 1)
-})
+t.test(
+  'ProcessHandle: calls back exactly once when its process dies',
+  { skip: notLinux },
+  async (t) => {
+    const child = spawn('sleep', ['60'], { stdio: 'ignore' })
+    const ended = once(child, 'exit')
+    let told = 0
+    const handle = ProcessHandle.open(child.pid as number, () => told++)
+    t.teardown(() => handle?.close())
+    await someTurns()
+    t.equal(told, 0)
+    t.ok(handle?.signal('SIGKILL'))
+    await ended
+    await until(() => told > 0, 'the death callback')
+    await someTurns()
+    t.equal(told, 1)
+  },
+)
 
 const modules = new URL('../../.tap/src/system/processes/process.js', import.meta.url)
 const skip = notLinux || (missing(['strace']).length > 0 && 'needs strace')
 
-t.test(
-  'a protection that is refused is an error, unless the system lacks it',
-  { skip },
-  async (t) => {
-    const code = `
+t.test('prctl: a denied call throws, but an unsupported one does not', { skip }, async (t) => {
+  const code = `
     import { forbidDump, setParentDeathSignal } from ${JSON.stringify(modules.href)}
     for (const call of [forbidDump, () => setParentDeathSignal('SIGKILL')]) {
       try { call(); console.log('passes') } catch (error) { console.log(error.code) }
     }`
-    for (const [error, outcome] of [
-      ['EPERM', 'EPERM'],
-      ['EOPNOTSUPP', 'passes'],
-    ]) {
-      const refusing = ['-o', '/dev/null', '-e', 'trace=prctl', '-e', `inject=prctl:error=${error}`]
-      const args = [...refusing, process.execPath, '--input-type=module', '-e', code]
-      const { stdout, stderr } = spawnSync('strace', args, { encoding: 'utf8' })
-      t.equal(stdout, `${outcome}\n${outcome}\n`, `${error} ${stderr}`)
-    }
-  },
-)
+  for (const [error, outcome] of [
+    ['EPERM', 'EPERM'],
+    ['EOPNOTSUPP', 'passes'],
+  ]) {
+    const refusing = ['-o', '/dev/null', '-e', 'trace=prctl', '-e', `inject=prctl:error=${error}`]
+    const args = [...refusing, process.execPath, '--input-type=module', '-e', code]
+    const { stdout, stderr } = spawnSync('strace', args, { encoding: 'utf8' })
+    t.equal(stdout, `${outcome}\n${outcome}\n`, `${error} ${stderr}`)
+  }
+})

@@ -1,4 +1,7 @@
-/** The calls that the launcher refuses to kids: each of them, and that honest programs do not notice. */
+/**
+ * Each system call that the launcher's seccomp filter denies, and that ordinary programs are
+ * unaffected.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -15,7 +18,7 @@ const skip =
   (!(isLinux && ['x64', 'arm64'].includes(process.arch)) && 'needs Linux on x64 or arm64') ||
   (!can('cc', '--version') && 'needs cc')
 
-/** What the program says of each call, by its name. */
+/** Parses the fixture's result for each call. */
 function outcomes(text: string): Record<string, string> {
   const rows = text.trim().split('\n')
   return Object.fromEntries(
@@ -35,7 +38,7 @@ function build(t: Test): string {
 const refused = {
   ptrace: 'EPERM',
   'clone CLONE_PARENT': 'EPERM',
-  // The C library takes the old call after this error, and after no other.
+  // libc falls back to clone only after this errno.
   clone3: 'ENOSYS',
   io_uring_setup: 'EPERM',
   TIOCSTI: 'EPERM',
@@ -68,18 +71,18 @@ const allowed = {
   FIONBIO: 'done',
 }
 
-test('a kid is refused what no kid needs, and nothing else', { skip }, async (t) => {
+test('seccomp: denies the listed calls and allows ordinary ones', { skip }, async (t) => {
   const program = build(t)
   const { out } = launch({ identity, seccomp: true }, [program])
   t.strictSame(outcomes(out), { ...refused, ...allowed })
   const { signal } = launch({ identity, seccomp: true }, [program, 'traceme'])
-  t.equal(signal, 'SIGSYS', 'one that wants its parent to trace it is killed')
+  t.equal(signal, 'SIGSYS', 'PTRACE_TRACEME kills the process')
 })
 
-/** As a filter of systemd may do. With -D the tracer gets out of the way, and the launcher is our own. */
+/** Denies seccomp(2), as a systemd filter may. With -D, the launcher stays our direct child. */
 const refusing = ['strace', '-D', '-f', '-qq', '-o', '/dev/null']
 refusing.push('-e', 'inject=seccomp:error=EPERM', '--')
-test('also where another filter refuses the usual call for it', {
+test('seccomp: falls back to prctl if the seccomp call is denied', {
   skip: skip || (!can(...refusing, 'true') && 'needs strace'),
 }, async (t) => {
   const look = ['grep', '^Seccomp:', '/proc/self/status']
@@ -87,10 +90,12 @@ test('also where another filter refuses the usual call for it', {
 })
 
 const isFiltered = isLinux && !/^Seccomp:\t0$/m.test(readFileSync('/proc/self/status', 'utf8'))
-test('without that, no call is refused so', {
-  skip: skip || (isFiltered && 'needs a place where no calls are refused anyway'),
+test('seccomp off: none of these calls is denied', {
+  skip: skip || (isFiltered && 'needs an environment without a seccomp filter'),
 }, async (t) => {
   const found = outcomes(launch({ identity, seccomp: false }, [build(t)]).out)
   t.match(found, allowed)
-  t.notOk(Object.values(found).includes('EPERM'), 'each refusal above is our own', { found })
+  t.notOk(Object.values(found).includes('EPERM'), 'every denial above comes from our filter', {
+    found,
+  })
 })

@@ -1,4 +1,4 @@
-/** Listeners, clients and pipes that last as long as one test. */
+/** Listeners, clients and pipes that are closed at the end of a test. */
 
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
@@ -27,7 +27,7 @@ export function portOf({ address }: Listener): number {
   return address.port
 }
 
-/** A client that waits in the queue of a listener. */
+/** Connects a client and waits until it is in the listener's backlog. */
 export async function queued(t: Test, listener: Listener, at = listener.address): Promise<Socket> {
   const before = waiting(listener)
   const socket = await client(at)
@@ -36,7 +36,7 @@ export async function queued(t: Test, listener: Listener, at = listener.address)
   return socket
 }
 
-/** An accepted connection, which the caller closes, and its client. */
+/** Returns an accepted descriptor, which the caller must close, and its client. */
 export async function connection(t: Test, where: Place = anyPort) {
   const listener = await listening(t, where)
   const theirs = await queued(t, listener)

@@ -1,4 +1,4 @@
-/** What the kernel says of a process; run with the other tests. */
+/** Parsing /proc/PID/stat. */
 
 import { execFileSync, spawnSync } from 'node:child_process'
 import t from 'tap'
@@ -6,19 +6,23 @@ import { bytesOf, statOf } from '../../src/system/processes/stat.js'
 
 const skip = process.platform !== 'linux' && 'needs /proc'
 
-t.test('a process may have brackets and blanks in its name', { skip }, async (t) => {
-  const { title } = process
-  t.teardown(() => {
-    process.title = title
-  })
-  process.title = 'a) Z 1 (b'
-  t.match(statOf('self'), { state: 'R', parent: process.ppid })
-})
+t.test(
+  'readProcessStat: handles parentheses and spaces in the process name',
+  { skip },
+  async (t) => {
+    const { title } = process
+    t.teardown(() => {
+      process.title = title
+    })
+    process.title = 'a) Z 1 (b'
+    t.match(statOf('self'), { state: 'R', parent: process.ppid })
+  },
+)
 
-t.test('nothing is known of a process that has ended', { skip }, async (t) => {
+t.test('readProcessStat: returns undefined for a process that has exited', { skip }, async (t) => {
   t.equal(statOf(spawnSync('true').pid), undefined)
 })
 
-t.test('a page is as large as this system says', async (t) => {
+t.test("pagesToBytes: uses the system's page size", async (t) => {
   t.equal(bytesOf(2), 2 * Number(execFileSync('getconf', ['PAGESIZE'], { encoding: 'utf8' })))
 })

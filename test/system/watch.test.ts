@@ -1,4 +1,4 @@
-/** The readability watch: when it calls, when it no longer does, and that it lets go. */
+/** When a Watch calls back, when it stops, and that it frees its resources. */
 
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
@@ -14,7 +14,7 @@ const nothingIsLeft = sameDescriptors()
 const handlesBefore = pollHandles()
 const buffer = Buffer.alloc(64)
 
-/** A pipe with a watch on its reading end that counts its calls. */
+/** A pipe whose read end has a watch that counts its callbacks. */
 function watched(t: Test, then = () => {}) {
   const ends = pipe(t)
   const seen = { calls: 0 }
@@ -26,33 +26,30 @@ function watched(t: Test, then = () => {}) {
   return { seen, watch, ...ends }
 }
 
-t.test(
-  'it calls while it is started and there is something to read, until it is closed',
-  async (t) => {
-    const { seen, watch, readFd, writeFd } = watched(t)
-    for (const [words, started, calls] of [
-      ['write', false, false],
-      ['start', true, true],
-      ['read', true, false],
-      ['write', true, true],
-      ['stop', false, false],
-      ['stop start start', true, true],
-      ['stop stop start close close start stop unref ref', false, false],
-    ] as const) {
-      seen.calls = 0
-      for (const word of words.split(' ')) {
-        if (word === 'write') writeText(writeFd, 'idle 1\n')
-        else if (word === 'read') read(readFd, buffer)
-        else watch[word as 'start' | 'stop' | 'close' | 'ref' | 'unref']()
-      }
-      t.equal(watch.started, started, words)
-      await (calls ? until(() => seen.calls >= 3) : someTurns())
-      t.equal(seen.calls > 0, calls, words)
+t.test('Watch: calls back while it is started and readable, until it is closed', async (t) => {
+  const { seen, watch, readFd, writeFd } = watched(t)
+  for (const [words, started, calls] of [
+    ['write', false, false],
+    ['start', true, true],
+    ['read', true, false],
+    ['write', true, true],
+    ['stop', false, false],
+    ['stop start start', true, true],
+    ['stop stop start close close start stop unref ref', false, false],
+  ] as const) {
+    seen.calls = 0
+    for (const word of words.split(' ')) {
+      if (word === 'write') writeText(writeFd, 'idle 1\n')
+      else if (word === 'read') read(readFd, buffer)
+      else watch[word as 'start' | 'stop' | 'close' | 'ref' | 'unref']()
     }
-  },
-)
+    t.equal(watch.started, started, words)
+    await (calls ? until(() => seen.calls >= 3) : someTurns())
+    t.equal(seen.calls > 0, calls, words)
+  }
+})
 
-t.test('it may be closed inside its own callback, and its descriptor too', async (t) => {
+t.test('Watch: can be closed, with its descriptor, inside its own callback', async (t) => {
   const { readFd, writeFd } = openPipe()
   let calls = 0
   const watch = new Watch(readFd, () => {
@@ -68,7 +65,7 @@ t.test('it may be closed inside its own callback, and its descriptor too', async
   close(writeFd)
 })
 
-t.test('one watch may close another that is ready in the same turn', async (t) => {
+t.test('Watch: can close another watch that is ready in the same turn', async (t) => {
   const closeAll = () => {
     for (const { watch } of all) watch.close()
   }
@@ -80,10 +77,10 @@ t.test('one watch may close another that is ready in the same turn', async (t) =
   t.strictSame(all.map(({ seen }) => seen.calls).sort(), [0, 1])
 })
 
-t.test('an error state is told once, and the watch has stopped', async (t) => {
+t.test('Watch: reports an error once and stops', async (t) => {
   const { readFd, writeFd } = openPipe()
   const statuses: number[] = []
-  // A writing end whose reader has gone: the only error state that a pipe has.
+  // A write end without a reader is the only error state that a pipe has.
   const watch = new Watch(writeFd, (status) => statuses.push(status))
   watch.start()
   close(readFd)
@@ -95,7 +92,7 @@ t.test('an error state is told once, and the watch has stopped', async (t) => {
   close(writeFd)
 })
 
-t.test('what cannot be watched throws, and leaves no handle', async (t) => {
+t.test('Watch: throws for a descriptor that cannot be watched, and leaks no handle', async (t) => {
   await until(() => pollHandles() === handlesBefore)
   t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
@@ -107,7 +104,7 @@ t.test('what cannot be watched throws, and leaves no handle', async (t) => {
   t.equal(pollHandles(), handlesBefore)
 })
 
-t.test('of two watches on a descriptor only one can be started', async (t) => {
+t.test('Watch: only one of two watches on a descriptor can be started', async (t) => {
   const { readFd, watch } = watched(t)
   const second = new Watch(readFd, () => {})
   watch.start()
@@ -118,10 +115,10 @@ t.test('of two watches on a descriptor only one can be started', async (t) => {
   second.close()
 })
 
-t.test('a closed watch gives back its handle and its closure', async (t) => {
+t.test('Watch: closing releases its handle and its callback', async (t) => {
   const { readFd } = pipe(t)
   const refs: WeakRef<object>[] = []
-  // A function of its own: the frame of this one would keep the last of them.
+  // A separate function, because this frame would keep the last closure alive.
   const openAndClose = () => {
     const closure = () => {}
     refs.push(new WeakRef(closure))
@@ -137,4 +134,4 @@ t.test('a closed watch gives back its handle and its closure', async (t) => {
   })
 })
 
-t.test('no descriptor is left open', nothingIsLeft)
+t.test('the Watch tests leave no descriptor open', nothingIsLeft)
