@@ -1,6 +1,4 @@
-/*
- * Calls that take or return the address of a socket, or identify its peer.
- */
+/* System calls that take or return a socket address, or identify a socket's peer. */
 
 #include "calls.h"
 
@@ -13,7 +11,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-/* Any address. The port is at the same place for both families of TCP. */
+/* A socket address of any family. The port has the same offset in IPv4 and IPv6. */
 union address {
   struct sockaddr any;
   struct sockaddr_in in4;
@@ -22,7 +20,10 @@ union address {
   struct sockaddr_storage storage;
 };
 
-/* Calls bind or connect with (fd, host, port). host is numeric, IPv4 or IPv6 without a scope; anything else is -EINVAL. */
+/*
+ * Calls bind or connect with (fd, host, port). Returns -EINVAL unless host is a numeric IPv4 or
+ * IPv6 address without a scope.
+ */
 static napi_value with_address(napi_env env, napi_callback_info info, int (*call)(int, const struct sockaddr *, socklen_t)) {
   napi_value values[3];
   int fd, port;
@@ -50,15 +51,19 @@ static napi_value connect_tcp(napi_env env, napi_callback_info info) {
   return with_address(env, info, connect);
 }
 
-/* disconnect(fd): ends what a TCP socket does, listening or connected. It keeps its port and may listen again. */
+/*
+ * disconnect(fd): connects to AF_UNSPEC, which stops a listening or connected TCP socket. It keeps
+ * its port and may listen again.
+ */
 static int disconnect(int fd) {
   struct sockaddr nobody = { .sa_family = AF_UNSPEC };
   return connect(fd, &nobody, sizeof nobody);
 }
 
 /*
- * Reads the path of a Unix socket. `length` becomes that of the whole address, or 0 if the path and its final zero do not fit.
- * A path that begins with a zero byte is an abstract name of Linux; it has no final zero.
+ * Builds a sockaddr_un from a path. Sets `length` to the size of the address, or to 0 if the path
+ * and its NUL do not fit. A path that starts with NUL is a Linux abstract name and has no
+ * terminator.
  */
 static napi_status unix_address(napi_env env, napi_value path, struct sockaddr_un *un, socklen_t *length) {
   size_t size;
@@ -143,13 +148,11 @@ static napi_value socket_name(napi_env env, napi_callback_info info, int (*ask)(
     return name_object(env, is_in4 ? "tcp4" : "tcp6", host, ntohs(name.in4.sin_port), "", 0);
   }
   if (name.any.sa_family == AF_UNIX) {
-    /* An unnamed socket has no path. Linux counts the final zero; other systems may not. */
+    /* An unnamed socket has no path. Linux counts the trailing NUL; other systems may not. */
     size_t start = offsetof(struct sockaddr_un, sun_path);
     size_t path_length = length > start ? length - start : 0;
     if (path_length > sizeof name.un.sun_path) path_length = sizeof name.un.sun_path;
-    /*
-     * A path ends at its final zero. If the first byte is zero, it is an abstract name of Linux, which has no final zero.
-     */
+    /* A path is NUL-terminated, but a Linux abstract name, which starts with NUL, is not. */
     if (path_length > 0 && name.un.sun_path[0] != '\0') path_length = strnlen(name.un.sun_path, path_length);
     return name_object(env, "unix", "", 0, name.un.sun_path, path_length);
   }
@@ -167,8 +170,8 @@ static napi_value get_peer_name(napi_env env, napi_callback_info info) {
 }
 
 /*
- * getPeerCredentials(fd): [pid, uid, gid] of a Unix socket's client when it connected. The pid is 0 if the system does not keep
- * it. -ENOTSUP if it reports nothing.
+ * getPeerCredentials(fd): [pid, uid, gid] of a Unix socket's peer at connect time. The pid is 0 if
+ * the system does not record it. -ENOTSUP if there is no such call.
  */
 static napi_value get_peer_credentials(napi_env env, napi_callback_info info) {
   int fd;

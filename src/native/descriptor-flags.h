@@ -1,5 +1,5 @@
 /*
- * Flags of new descriptors, for systems that cannot set them in the call that opens the descriptor.
+ * Sets close-on-exec and O_NONBLOCK on new descriptors, for systems that cannot do so atomically.
  */
 
 #pragma once
@@ -15,13 +15,13 @@
 #define HAS_ATOMIC_FLAGS 1
 #endif
 
-/* A descriptor has no other flag of its own. */
+/* FD_CLOEXEC is the only descriptor flag, so there is no need for F_GETFD. */
 static inline int add_close_on_exec(int fd) {
   return fcntl(fd, F_SETFD, FD_CLOEXEC);
 }
 
 #ifndef HAS_ATOMIC_FLAGS
-/* Sets both flags on a new descriptor, or closes it and keeps the errno. */
+/* Sets both flags on a new descriptor. On failure, closes it and preserves errno. */
 static inline int with_flags(int fd) {
   if (fd == -1) return -1;
   if (add_close_on_exec(fd) == -1 || fcntl(fd, F_SETFL, O_NONBLOCK) == -1) {

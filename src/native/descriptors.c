@@ -1,6 +1,4 @@
-/*
- * Descriptors of every kind: their flags, pipes, reading, writing, waiting, locks and timers.
- */
+/* System calls on file descriptors: flags, pipes, read, write, poll, locks and timers. */
 
 #include "calls.h"
 #include "descriptor-flags.h"
@@ -16,12 +14,15 @@
 #include <time.h>
 #endif
 
-/* Only Linux reports that the reading half was shut down. */
+/* POLLRDHUP, which reports the peer's FIN, is not portable. */
 #ifndef POLLRDHUP
 #define POLLRDHUP 0
 #endif
 
-/* The longest text that writeText takes, in bytes. Pipes of every system take it as a whole (POSIX's PIPE_BUF is 512). */
+/*
+ * The maximum size for writeText, in bytes. POSIX guarantees a PIPE_BUF of 512, so such a write is
+ * atomic on every system.
+ */
 #define TEXT_LIMIT 512
 
 /* getStatusFlags(fd) */
@@ -39,12 +40,15 @@ static int keep_on_exec(int fd) {
   return fcntl(fd, F_SETFD, 0);
 }
 
-/* duplicate(fd, least): copies a descriptor, close-on-exec, to the lowest free number from least on. */
+/*
+ * duplicate(fd, min): copies a descriptor, close-on-exec, to the lowest free number that is at
+ * least min.
+ */
 static int duplicate_fd(int fd, int least) {
   return fcntl(fd, F_DUPFD_CLOEXEC, least);
 }
 
-/* replace(fd, by): `fd` becomes a copy of `by`, close-on-exec. What it was is closed. */
+/* replace(fd, source): closes `fd` and makes it a close-on-exec copy of `source`. */
 static int replace_fd(int fd, int by) {
 #ifdef HAS_ATOMIC_FLAGS
   return dup3(by, fd, O_CLOEXEC);
@@ -72,13 +76,13 @@ static napi_value new_pipe(napi_env env, napi_callback_info info) {
 }
 
 #ifdef __linux__
-/* memoryFile(): an empty file that lies in memory and has no name, close-on-exec. */
+/* memoryFile(): creates an empty memfd, close-on-exec and sealable. */
 static int new_memory_file(void) {
-  /* Not memfd_create(), which glibc has from 2.27 on. */
+  /* A raw system call, because glibc has memfd_create() only since 2.27. */
   return (int)syscall(SYS_memfd_create, "preforkd", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 }
 
-/* seal(fd): nobody can change a file of memoryFile any more, whoever has it open. */
+/* seal(fd): makes a memfd immutable for every process that has it open. */
 static int seal_file(int fd) {
   return fcntl(fd, F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE);
 }
@@ -97,7 +101,7 @@ static napi_value map_file(napi_env env, napi_callback_info info) {
   data = mmap(NULL, (size_t)size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, (off_t)offset);
   if (data == MAP_FAILED) return outcome(env, -1);
   if (napi_create_external_arraybuffer(env, data, (size_t)size, NULL, NULL, &result) == napi_ok) return result;
-  /* Some programs that embed Node.js allow no such buffers. */
+  /* Some embedders of Node.js forbid external buffers. */
   (void)munmap(data, (size_t)size);
   return number(env, -ENOTSUP);
 }
@@ -107,12 +111,15 @@ static ssize_t write_bytes(int fd, void *data, size_t size) {
   return write(fd, data, size);
 }
 
-/* writeText(fd, text): writes an ASCII text without a Buffer. Beyond TEXT_LIMIT it writes nothing and returns -EMSGSIZE. */
+/*
+ * writeText(fd, text): writes an ASCII string without a Buffer. Returns -EMSGSIZE, and writes
+ * nothing, if it exceeds TEXT_LIMIT.
+ */
 static napi_value write_text(napi_env env, napi_callback_info info) {
   napi_value values[2];
   int fd;
   size_t length;
-  /* Room for one more character and the final zero, so that a text that is too long is noticed. */
+  /* Room for one extra character and the NUL, so that an overlong string is detected. */
   char text[TEXT_LIMIT + 2];
   CHECK(arguments(env, info, 2, values));
   CHECK(napi_get_value_int32(env, values[0], &fd));
@@ -127,8 +134,9 @@ static int lock_fd(int fd) {
 }
 
 /*
- * lockRecord(fd, forWriting): locks the whole file, for this open file; -EAGAIN if another has it. A lock for writing needs
- * a descriptor for writing. Systems without such locks take a flock, which every reader can take too.
+ * lockRecord(fd, forWriting): takes an OFD lock on the whole file; -EAGAIN if it is held elsewhere.
+ * A write lock needs a writable descriptor. Systems without OFD locks fall back to flock, which any
+ * reader can take.
  */
 static int lock_record(int fd, int for_writing) {
 #ifdef F_OFD_SETLK
@@ -139,7 +147,7 @@ static int lock_record(int fd, int for_writing) {
 #endif
 }
 
-/* pollFor(fd, events, milliseconds): waits for these events. Returns revents, or 0 when the time is over. */
+/* pollFor(fd, events, milliseconds): waits for the events. Returns revents, or 0 on timeout. */
 static int poll_for(int fd, int events, int milliseconds) {
   struct pollfd entry = { .fd = fd, .events = (short)events };
   return poll(&entry, 1, milliseconds) == -1 ? -1 : entry.revents;
@@ -152,8 +160,9 @@ static int poll_in(int fd) {
 
 #ifdef __linux__
 /*
- * poll(fds, microseconds): waits until one of at most 8 descriptors is readable. Negative: no time limit. Returns the
- * readable ones as bits. Not elsewhere: macOS has no ppoll, and only the lab needs this.
+ * poll(fds, microseconds): waits until one of at most 8 descriptors is readable, and returns the
+ * readable ones as a bit mask. A negative timeout waits forever. Linux only: macOS has no ppoll,
+ * and only the lab needs this.
  */
 static napi_value poll_some(napi_env env, napi_callback_info info) {
   napi_value values[2];
@@ -178,12 +187,18 @@ static napi_value poll_some(napi_env env, napi_callback_info info) {
   return number(env, ready);
 }
 
-/* timerOpen(): returns a timer's descriptor, close-on-exec and non-blocking. It is readable once the time is over. */
+/*
+ * timerOpen(): creates a timerfd, close-on-exec and non-blocking. It becomes readable when it
+ * expires.
+ */
 static int timer_open(void) {
   return timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
 }
 
-/* timerSet(fd, seconds, nanoseconds): sets the timer from now, instead of the time before. No time at all stops it. */
+/*
+ * timerSet(fd, seconds, nanoseconds): arms the timer relative to now, replacing any earlier time.
+ * Zero disarms it.
+ */
 static int timer_set(int fd, int seconds, int nanoseconds) {
   struct itimerspec set = { .it_value = { .tv_sec = seconds, .tv_nsec = nanoseconds } };
   return timerfd_settime(fd, 0, &set, NULL);

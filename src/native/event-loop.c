@@ -1,7 +1,7 @@
 /*
- * Records how busy the event loop is, into memory that another process reads. A prepare handle
- * runs before each poll and a check handle after it. Neither keeps the loop from sleeping, so an
- * idle process is never woken for this. src/system/event-loop.ts describes the numbers.
+ * Records event loop utilization in memory that another process reads. A prepare handle runs before
+ * each poll, and a check handle after it. Neither keeps the loop from sleeping, so an idle process
+ * is never woken. src/system/event-loop.ts describes the layout.
  */
 
 #include "calls.h"
@@ -10,12 +10,12 @@
 
 enum { BUSY, BUSY_SINCE, LONGEST, SECONDS = 8, NUMBERS = LONGEST + 2 * SECONDS };
 
-/* One for the process, until it ends. Only the main thread records. */
+/* One per process, never freed. Only the main thread records. */
 static struct {
   uv_prepare_t prepare;
   uv_check_t check;
   volatile double *numbers;
-  /* What working_time() was at the end of the last turn. */
+  /* The value of working_time() at the end of the last turn. */
   double turn_start;
 } recorder;
 
@@ -23,7 +23,7 @@ static double now_ms(void) {
   return (double)uv_hrtime() / 1e6;
 }
 
-/* A clock that stands still while the loop waits in the kernel for events. */
+/* A clock that stops while the loop is waiting for events. */
 static double working_time(uv_loop_t *loop, double now) {
   return now - (double)uv_metrics_idle_time(loop) / 1e6;
 }
@@ -42,7 +42,7 @@ static void before_poll(uv_prepare_t *handle) {
   longest[0] = (double)second;
 }
 
-/* libuv has run the callbacks for I/O within its poll, so the turn has begun before now. */
+/* libuv runs I/O callbacks inside its poll phase, so the turn started earlier than now. */
 static void after_poll(uv_check_t *handle) {
   double now = now_ms();
   recorder.numbers[BUSY_SINCE] = now - (working_time(handle->loop, now) - recorder.turn_start);
@@ -53,7 +53,9 @@ void note_event_loop_busy(const struct uv_loop_s *loop) {
   if (recorder.numbers[BUSY_SINCE] == 0) recorder.numbers[BUSY_SINCE] = now_ms();
 }
 
-/* recordEventLoop(numbers): a Float64Array whose memory is never freed. */
+/*
+ * recordEventLoop(numbers): starts recording into a Float64Array, whose memory must never be freed.
+ */
 static napi_value record_event_loop(napi_env env, napi_callback_info info) {
   napi_value values[1];
   napi_typedarray_type type;

@@ -1,9 +1,11 @@
 /*
- * The calls that no kid needs, but that a kid which was taken over could turn against the parent, the listeners that all kids
- * share, or the terminal and the keys of whoever started the server.
+ * A seccomp filter for system calls that no kid needs, but that a compromised kid could use against
+ * the parent, the shared listeners, or the terminal and keyrings of the user who started the
+ * server.
  *
- * A refused call fails with an ordinary error, so that an honest program goes on without it. Everything else is allowed: this
- * is no sandbox. The kernel remembers which calls are always allowed, and looks at no rule for them (Linux 5.11 and later).
+ * A denied call fails with an ordinary errno, so that a legitimate program can continue without it.
+ * Everything else is allowed: this is not a sandbox. Since Linux 5.11, calls that are always
+ * allowed skip the filter.
  */
 
 #ifndef _GNU_SOURCE
@@ -44,35 +46,35 @@ int refuse_calls(void) {
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* ---- What is refused ---------------------------------------------------------------------------------------- */
+/* ---- Denied calls ---- */
 
-/* These have the same number on every processor, and older headers lack them. */
+/* These numbers are the same on every architecture, and older headers lack them. */
 #define CALL_IO_URING_SETUP 425
 #define CALL_CLONE3 435
 
-/* Options that older headers lack. */
+/* Socket options that older headers lack. */
 #define OPTION_BINDTOIFINDEX 62
 #define OPTION_IPV6_MINHOPCOUNT 73
 #define OPTION_TCP_MD5SIG_EXT 32
 #define OPTION_TCP_AO_ADD_KEY 38
 #define OPTION_TCP_AO_INFO 40
 
-/* `argument & mask` must be `value`. A mask of 0 is no condition. */
+/* Matches if `argument & mask` equals `value`. A mask of 0 always matches. */
 struct condition {
   int argument;
   uint32_t mask, value;
 };
 
-/* Instead of an error: the call ends its process with SIGSYS. */
+/* Used instead of an errno: kills the process with SIGSYS. */
 #define KILL -1
 
-/* A call is refused with `error` if it meets both conditions. The first rule that fits counts. */
+/* A call fails with `error` if both conditions match. The first matching rule wins. */
 struct rule {
   int call, error;
   struct condition conditions[2];
 };
 
-/* The kernel reads these arguments as 32 bits, so the filter must not look at more. */
+/* The kernel reads these arguments as 32 bits, so the filter must ignore the upper half. */
 #define ALL_BITS UINT32_MAX
 #define ALWAYS { { 0, 0, 0 } }
 #define COMMAND(command) { { 1, ALL_BITS, command } }
@@ -80,24 +82,35 @@ struct rule {
 
 static const struct rule rules[] = {
   /*
-   * A kid that makes the parent its tracer can stop in a way that looks like an exit, and cannot be reaped. No honest kid
-   * tries that, so this one was taken over.
+   * A kid that makes the parent its tracer can stop in a way that looks like an exit but cannot be
+   * reaped. Only a compromised kid would try that.
    */
   { SYS_ptrace, KILL, { { 0, ALL_BITS, PTRACE_TRACEME } } },
   { SYS_ptrace, EPERM, ALWAYS },
-  /* Its children would be the parent's, which would have to reap them. */
+  /*
+   * With CLONE_PARENT, the new process would be a child of the parent, which would have to reap it.
+   */
   { SYS_clone, EPERM, { { 0, CLONE_PARENT, CLONE_PARENT } } },
-  /* This has its flags in memory, where no filter can look. The C library then uses clone; it does so only after ENOSYS. */
+  /*
+   * clone3 passes its flags in memory, which seccomp cannot inspect. libc falls back to clone, but
+   * only after ENOSYS.
+   */
   { CALL_CLONE3, ENOSYS, ALWAYS },
-  /* A ring makes calls that no filter sees. The kernel gives the same error if rings are switched off. */
+  /*
+   * io_uring operations bypass seccomp. The kernel returns the same error when io_uring is
+   * disabled.
+   */
   { CALL_IO_URING_SETUP, EPERM, ALWAYS },
-  /* These type into a terminal. */
+  /* These inject input into a terminal. */
   { SYS_ioctl, EPERM, COMMAND(TIOCSTI) },
   { SYS_ioctl, EPERM, COMMAND(TIOCLINUX) },
   { SYS_keyctl, EPERM, ALWAYS },
   { SYS_add_key, EPERM, ALWAYS },
   { SYS_request_key, EPERM, ALWAYS },
-  /* On a listener, these turn clients away before any process learns of them. The parent repairs none of them. */
+  /*
+   * On a listener, these options reject clients before any process sees them, and the parent does
+   * not repair them.
+   */
   { SYS_setsockopt, EPERM, OPTION(SOL_SOCKET, SO_BINDTODEVICE) },
   { SYS_setsockopt, EPERM, OPTION(SOL_SOCKET, OPTION_BINDTOIFINDEX) },
   { SYS_setsockopt, EPERM, OPTION(SOL_SOCKET, SO_ATTACH_FILTER) },
@@ -115,7 +128,7 @@ static const struct rule rules[] = {
 
 #define RULE_COUNT (sizeof rules / sizeof *rules)
 
-/* ---- The filter as the kernel takes it ---------------------------------------------------------------------- */
+/* ---- The BPF program ---- */
 
 enum {
   LOAD = BPF_LD | BPF_W | BPF_ABS,
@@ -125,17 +138,20 @@ enum {
   ANSWER = BPF_RET | BPF_K,
 };
 
-/* Both conditions take three statements at most, the call's number two and the answer one. */
+/*
+ * Per rule: up to three statements for each condition, two for the call number and one for the
+ * result.
+ */
 #define MOST_STATEMENTS (RULE_COUNT * 9 + 8)
 
-/* Adds a rule behind `at`, and returns the new end. */
+/* Appends a rule at `at`, and returns the new end. */
 static struct sock_filter *add_rule(struct sock_filter *at, const struct rule *rule) {
   struct sock_filter *first = at;
   *at++ = (struct sock_filter){ LOAD, 0, 0, offsetof(struct seccomp_data, nr) };
   *at++ = (struct sock_filter){ IF_EQUAL, 0, 0, (uint32_t)rule->call };
   for (const struct condition *each = rule->conditions; each < rule->conditions + 2; each++) {
     if (each->mask == 0) continue;
-    /* Both processors are little-endian: the lower half comes first. */
+    /* Both architectures are little-endian, so the lower half comes first. */
     uint32_t argument = (uint32_t)(offsetof(struct seccomp_data, args) + sizeof(uint64_t) * (size_t)each->argument);
     *at++ = (struct sock_filter){ LOAD, 0, 0, argument };
     *at++ = (struct sock_filter){ AND, 0, 0, each->mask };
@@ -143,7 +159,7 @@ static struct sock_filter *add_rule(struct sock_filter *at, const struct rule *r
   }
   uint32_t answer = rule->error == KILL ? SECCOMP_RET_KILL_PROCESS : SECCOMP_RET_ERRNO | (uint32_t)rule->error;
   *at++ = (struct sock_filter){ ANSWER, 0, 0, answer };
-  /* If something is not equal, the next rule follows. */
+  /* A failed comparison jumps to the next rule. */
   for (struct sock_filter *each = first; each < at; each++) {
     if (each->code == IF_EQUAL) each->jf = (uint8_t)(at - each - 1);
   }
@@ -152,12 +168,12 @@ static struct sock_filter *add_rule(struct sock_filter *at, const struct rule *r
 
 int refuse_calls(void) {
   struct sock_filter statements[MOST_STATEMENTS], *at = statements;
-  /* The calls of 32-bit programs have other numbers. So a kid can make none. */
+  /* 32-bit system calls have different numbers, so deny them all. */
   *at++ = (struct sock_filter){ LOAD, 0, 0, offsetof(struct seccomp_data, arch) };
   *at++ = (struct sock_filter){ IF_EQUAL, 1, 0, PROCESSOR };
   *at++ = (struct sock_filter){ ANSWER, 0, 0, SECCOMP_RET_ERRNO | ENOSYS };
 #ifdef __x86_64__
-  /* x32: the same processor to the kernel, but a second number for each call, from this one on. */
+  /* The x32 ABI reports the same architecture, but uses call numbers from this value up. */
   *at++ = (struct sock_filter){ LOAD, 0, 0, offsetof(struct seccomp_data, nr) };
   *at++ = (struct sock_filter){ IF_AT_LEAST, 0, 1, 0x40000000U };
   *at++ = (struct sock_filter){ ANSWER, 0, 0, SECCOMP_RET_ERRNO | ENOSYS };
@@ -167,13 +183,14 @@ int refuse_calls(void) {
 
   struct sock_fprog program = { (uint16_t)(at - statements), statements };
   /*
-   * Without this flag, Linux before 5.16 also slows the process down against a fault of processors (Spectre, variant 4). But if
-   * there is a filter already, it may be one of systemd (@system-service) that ends whoever makes this call, and allows prctl.
+   * Without SPEC_ALLOW, Linux before 5.16 also enables the slow mitigation for Spectre variant 4.
+   * But use prctl if a filter is already installed: systemd's @system-service may kill a process
+   * that calls seccomp(2).
    */
   if (prctl(PR_GET_SECCOMP, 0UL, 0UL, 0UL, 0UL) == 0 &&
       syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &program) == 0) return 0;
   if (prctl(PR_SET_SECCOMP, (unsigned long)SECCOMP_MODE_FILTER, &program, 0UL, 0UL) == 0) return 0;
-  /* A kernel that was built without filters. */
+  /* The kernel was built without seccomp filters. */
   if (errno == EINVAL) errno = ENOSYS;
   return -1;
 }

@@ -1,11 +1,10 @@
-/*
- * The filter for system calls that the launcher puts on a kid.
- */
+/* The seccomp filter that the launcher installs in a kid. */
 
 #pragma once
 
 /*
- * From now on, this process and all that it starts are refused the calls that filter.c lists. New privileges must have been
- * forbidden before. Returns 0, or -1 and errno: ENOSYS if there is no such filter on this system or for this processor.
+ * Denies the system calls listed in filter.c to this process and its descendants. Requires
+ * no_new_privs. Returns 0, or -1 and errno; ENOSYS means that the system or architecture has no
+ * such filter.
  */
 int refuse_calls(void);

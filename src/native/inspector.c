@@ -1,5 +1,6 @@
 /*
- * Lets the parent, and nobody else, open the inspector of a kid. This is the only handler of signals in preforkd.
+ * Lets the parent, and no other process, open a kid's inspector. This is preforkd's only native
+ * signal handler.
  */
 
 #include "calls.h"
@@ -8,7 +9,7 @@
 #include <unistd.h>
 
 #ifdef __linux__
-/* What Node.js does at SIGUSR1: it posts a semaphore, for which a thread of its own waits. */
+/* Node's own SIGUSR1 handler, which posts a semaphore that one of its threads waits on. */
 static void (*open_inspector)(int, siginfo_t *, void *);
 /* The parent of preforkd. For a worker of node:cluster it is the grandparent. */
 static pid_t parent;
@@ -40,7 +41,7 @@ static int inspect_at(int signal, int sender) {
 }
 #endif
 
-/* ignoreSignal(signal): from now on it does nothing. */
+/* ignoreSignal(signal): sets SIG_IGN. */
 static int ignore_signal(int signal) {
   struct sigaction action = { .sa_handler = SIG_IGN };
   return sigaction(signal, &action, NULL);

@@ -1,32 +1,36 @@
 /*
- * The launcher. The parent starts every kid with it. Between fork and exec, it does what Node.js cannot do, and then turns
- * into the kid.
+ * The launcher, through which the parent starts every kid. It does the setup between fork and exec
+ * that Node.js cannot do, and then execs the kid.
  *
- *   launch -p PARENT -k COUNT [-x] [-m UMASK] [-n] [-s] [-u UID -g GID -G GID,GID...] [-d DIRECTORY] [-r FILE]... --
- *     PROGRAM [ARGUMENT...]
+ *   launch -p PARENT -k COUNT [-x] [-m UMASK] [-n] [-s] [-u UID -g GID -G GID,GID...]
+ *     [-d DIRECTORY] [-r FILE]... -- PROGRAM [ARGUMENT...]
  *
- * The steps must come in this order:
+ * The steps must run in this order:
  *
- *   -k COUNT      Keep descriptors 0 to COUNT-1 and close all others. The parent may have been started with extra ones.
- *   -x            Descriptor COUNT is the program, which may have no name any more (Linux). It is closed by its start.
+ *   -k COUNT      Keep descriptors 0 to COUNT-1 and close the rest, which the parent may have
+ *                 inherited.
+ *   -x            Descriptor COUNT is the program, which may have been unlinked (Linux). It is
+ *                 closed on exec.
  *   -m UMASK      Set the umask, in octal.
- *   -u -g -G      Leave behind what root has beyond its number (Linux): keys, capabilities that programs could get back, and
- *                 protection from the kernel when memory runs out. Set the groups first, because only root may change them,
- *                 and then the user. Then check that there is no way back.
- *   -d DIRECTORY  Enter the directory as the kid's user, who must be allowed to.
- *   -r FILE       Check that the user may read a file. The program will read it, and its own error may be less clear.
- *   -n            From now on, exec never gives more rights, not by setuid and not by file capabilities (Linux).
- *   -p PARENT     Let the kernel send SIGKILL when the parent dies (Linux). This comes last, because a change of user
- *                 undoes it. On every system, exit if PARENT is no longer the parent.
- *   :NAME=VALUE   Each variable of the program comes with a colon before its name, and loses it now. So none of them, such as
- *                 LD_PRELOAD, could have an effect on the launcher, which began with the rights of the parent.
- *   LISTEN_PID    Set it to the launcher's own number, which the kid keeps after exec. Only if LISTEN_FDS is set: it is
- *                 for kids, but not for programs that kids start.
- *   -s            Refuse the calls in filter.c, if the system can (Linux). Needs -n.
- *   PROGRAM       Find it in PATH and execute it. With -x, this is only what it is called.
+ *   -u -g -G      Drop privileges. On Linux, first give up root's keyring, the capability
+ *                 bounding set and OOM protection. Set the groups, which needs root, then the
+ *                 user. Then verify that root cannot be regained.
+ *   -d DIRECTORY  Change to the directory, as the kid's user.
+ *   -r FILE       Check that the user can read a file, for a clearer error than the program's.
+ *   -n            Set no_new_privs, so that setuid bits and file capabilities have no effect
+ *                 (Linux).
+ *   -p PARENT     Set SIGKILL as the parent death signal (Linux). This comes late, because a
+ *                 change of user clears it. On every system, exit if PARENT has already died.
+ *   :NAME=VALUE   Strip the colon that prefixes each of the program's variables. It keeps
+ *                 variables such as LD_PRELOAD from affecting the launcher, which starts with
+ *                 the parent's privileges.
+ *   LISTEN_PID    Set it to this pid, which exec preserves. Only if LISTEN_FDS is set, as it is
+ *                 for kids but not for the programs that they start.
+ *   -s            Install the seccomp filter of filter.c, if supported (Linux). Needs -n.
+ *   PROGRAM       Search PATH and execute it. With -x, this is only argv[0].
  *
- * If any step fails, the launcher writes one sentence to standard error and exits with 126, or with 127 if there is no such
- * program. It never ignores a failure.
+ * If a step fails, the launcher writes one line to stderr and exits with 126, or with 127 if the
+ * program does not exist. It never ignores a failure.
  */
 
 #ifndef _GNU_SOURCE
@@ -65,10 +69,13 @@ extern char **environ;
 #define CANNOT_LAUNCH 126
 #define CANNOT_EXECUTE 127
 
-/* The largest user or group number. For the calls below, one more means "no change", and the kid would stay root. */
+/*
+ * The largest uid or gid. The next value is -1, which means "no change" and would leave the kid as
+ * root.
+ */
 #define MOST_ID 4294967294LL
 
-/* Marks the line that says why no kid can start, so that the parent finds it (src/protocol/kid-settings.ts). */
+/* The prefix by which the parent recognizes a startup error (src/protocol/kid-settings.ts). */
 #define WHY_MARK "preforkd kid: "
 
 static void say(const char *format, ...) {
@@ -97,9 +104,9 @@ static long long parse(const char *text, int base, long long most, const char *w
   return value;
 }
 
-/* ---- Descriptors -------------------------------------------------------------------------------------------- */
+/* ---- Descriptors ---- */
 
-/* Returns false if the system has no directory of open descriptors. */
+/* Closes the descriptors listed in /dev/fd. Returns false if that directory is missing. */
 static bool close_listed(int first) {
   DIR *directory = opendir("/dev/fd");
   if (directory == NULL) return false;
@@ -108,7 +115,7 @@ static bool close_listed(int first) {
     char *end;
     long fd = strtol(entry->d_name, &end, 10);
     if (*end != '\0' || end == entry->d_name || fd < first || fd == dirfd(directory)) continue;
-    /* EBADF is fine. After EINTR and EIO the descriptor is closed all the same. */
+    /* EBADF is fine, and after EINTR or EIO the descriptor is closed anyway. */
     (void)close((int)fd);
   }
   (void)closedir(directory);
@@ -121,19 +128,22 @@ static void close_from(int first) {
 #else
 #if defined(__linux__) && defined(SYS_close_range)
   if (syscall(SYS_close_range, (unsigned int)first, ~0U, 0U) == 0) return;
-  /* Linux before 5.9, or a sandbox that does not know the call. */
+  /* Linux before 5.9, or a sandbox that blocks close_range. */
 #endif
   if (close_listed(first)) return;
-  /* Close one by one; most are not open. With a limit of millions, that would take longer than a kid has to start. */
+  /*
+   * Last resort: try every number. Capped, because a limit of millions would exceed the kid's
+   * startup timeout.
+   */
   long most = sysconf(_SC_OPEN_MAX);
   if (most < 0 || most > 65536) most = 65536;
   for (int fd = first; fd < most; fd++) (void)close(fd);
 #endif
 }
 
-/* ---- User and groups ---------------------------------------------------------------------------------------- */
+/* ---- User and groups ---- */
 
-/* Parses a list of numbers separated by commas. `*count` becomes their number. */
+/* Parses a comma-separated list of gids, and stores its length in `*count`. */
 static gid_t *parse_groups(char *text, int *count) {
   size_t most = 1;
   for (const char *each = text; *each != '\0'; each++) most += *each == ',';
@@ -146,7 +156,7 @@ static gid_t *parse_groups(char *text, int *count) {
   return groups;
 }
 
-/* Whether the kernel has exactly this user and this group. */
+/* Whether the real, effective and saved ids all match this user and group. */
 static bool is_now(uid_t user, gid_t group) {
 #ifdef __linux__
   uid_t user_real, user_effective, user_saved;
@@ -161,7 +171,7 @@ static bool is_now(uid_t user, gid_t group) {
   return user_real == user && user_effective == user && group_real == group && group_effective == group;
 }
 
-/* Tries to become root again. Every call must fail. */
+/* Tries to regain root. Every call must fail. */
 static bool can_get_back(gid_t group) {
   if (setuid(0) == 0 || seteuid(0) == 0) return true;
   if (group != 0 && (setgid(0) == 0 || setegid(0) == 0)) return true;
@@ -169,10 +179,10 @@ static bool can_get_back(gid_t group) {
 }
 
 #ifdef __linux__
-/* Makes a kid a likely victim again when memory runs out, if its parent is protected. Only root may do the reverse. */
+/* Resets a negative oom_score_adj inherited from the parent. Only root can lower it again. */
 static void forgo_protection(void) {
   FILE *file = fopen("/proc/self/oom_score_adj", "r+");
-  if (file == NULL) return; /* There is no /proc here. */
+  if (file == NULL) return; /* /proc is not mounted. */
   int score;
   bool is_protected = fscanf(file, "%d", &score) == 1 && score < 0;
   if (is_protected) {
@@ -182,17 +192,23 @@ static void forgo_protection(void) {
   if (fclose(file) != 0 && is_protected) fail("drop the OOM killer protection of its parent", "");
 }
 
-/* What a change of user leaves as it is. */
+/* Gives up the privileges that setuid does not drop. */
 static void leave_behind_root(void) {
   forgo_protection();
-  /* A new session keyring. While the caller is root, its size counts for root: other users may have 200 keys only. */
+  /*
+   * Join a new session keyring while still root, so that it counts against root's quota. Other
+   * users may have only 200 keys.
+   */
   if (syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL) == -1) {
-    /* The kernel has no keys; or a container refuses this call, and then refuses it to the kid, too. */
+    /*
+     * ENOSYS: the kernel has no keyrings. EPERM: a container blocks the call, and then blocks it
+     * for the kid too.
+     */
     if (errno != ENOSYS && errno != EPERM) fail("leave the keyring of root", "");
   }
   /*
-   * The capabilities that an exec may grant, one by one up to the last that the kernel knows. Root in a container may not be
-   * allowed to. That is no harm, because -n forbids such a grant anyway.
+   * Drop the capability bounding set, up to the last capability that the kernel knows. Root in a
+   * container may not be allowed to, which is harmless because of -n.
    */
   for (unsigned long each = 0; prctl(PR_CAPBSET_DROP, each, 0UL, 0UL, 0UL) == 0;) each++;
 }
@@ -209,29 +225,29 @@ static void become(uid_t user, gid_t group, char *list) {
   if (setresgid(group, group, group) == -1) fail("set the group", "");
   if (setresuid(user, user, user) == -1) fail("set the user", "");
 #else
-  /* If called by root, these set the saved ones too. */
+  /* For root, these calls set the saved ids too. */
   if (setgid(group) == -1) fail("set the group", "");
   if (setuid(user) == -1) fail("set the user", "");
 #endif
   free(groups);
-  /* The supplementary groups need no check: setgroups has succeeded. */
+  /* The supplementary groups need no check, because setgroups succeeded. */
   if (!is_now(user, group) || can_get_back(group)) {
     say("cannot drop root permanently: it can be regained; check the capabilities and securebits");
     exit(CANNOT_LAUNCH);
   }
 #ifdef __linux__
-  /* The inheritable ones are left. */
+  /* setuid leaves the inheritable capabilities, so clear them. */
   struct __user_cap_header_struct self = { _LINUX_CAPABILITY_VERSION_3, 0 };
   struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
   if (syscall(SYS_capset, &self, none) == -1) fail("drop its capabilities", "");
 #endif
 }
 
-/* Only checks permission. If the file has another fault, the program will say so. */
+/* Checks only for EACCES. The program reports any other problem with the file. */
 static void may_read(const char *file) {
   if (access(file, R_OK) == 0 || errno != EACCES) return;
   long long user = geteuid();
-  /* An open file is named by its descriptor, which says nothing to the user. */
+  /* Resolve a /proc/self/fd path, which would mean nothing to the user. */
   char name[4096];
   ssize_t length = strncmp(file, "/proc/self/fd/", 14) == 0 ? readlink(file, name, sizeof name - 1) : -1;
   if (length >= 0) {
@@ -242,11 +258,11 @@ static void may_read(const char *file) {
   exit(CANNOT_LAUNCH);
 }
 
-/* ---- Environment -------------------------------------------------------------------------------------------- */
+/* ---- Environment ---- */
 
 /*
- * Drops variables that are not for the program: some tools add theirs to each process. If none has a colon, the parent is of
- * November 2026, and all are for the program.
+ * Keeps only the variables with a colon prefix, because some tools inject their own into every
+ * process. If none has the prefix, the parent is a release from November 2026, and all are kept.
  */
 static void take_environment(void) {
   char **kept = environ;
@@ -256,13 +272,13 @@ static void take_environment(void) {
   if (kept != environ) *kept = NULL;
 }
 
-/* ---- The program -------------------------------------------------------------------------------------------- */
+/* ---- Exec ---- */
 
-/* As execv, for a program that is open. */
+/* Like execv, for a program given by its descriptor. */
 static void execute_open(int program, char **arguments) {
 #ifdef __linux__
   if (fcntl(program, F_SETFD, FD_CLOEXEC) == -1) return;
-  /* The descriptor alone says which file is meant. */
+  /* With AT_EMPTY_PATH, the descriptor alone identifies the file. */
   (void)syscall(SYS_execveat, program, "", arguments, environ, AT_EMPTY_PATH);
 #else
   (void)program;
@@ -271,7 +287,7 @@ static void execute_open(int program, char **arguments) {
 #endif
 }
 
-/* ---- The launch --------------------------------------------------------------------------------------------- */
+/* ---- Main ---- */
 
 int main(int argc, char **argv) {
   long long keep = -1, mask = -1, user = -1, group = -1, parent = -1;
@@ -295,7 +311,7 @@ int main(int argc, char **argv) {
       case 'n': no_new_privileges = true; break;
       case 's': refuses_calls = true; break;
       case 'x': is_open = true; break;
-      default: return CANNOT_LAUNCH; /* getopt has already said why. */
+      default: return CANNOT_LAUNCH; /* getopt has already printed the error. */
     }
   }
   bool drops = user > 0 && group >= 0 && groups != NULL;
@@ -315,7 +331,7 @@ int main(int argc, char **argv) {
 #else
   (void)no_new_privileges;
 #endif
-  /* If the parent had died before the call above, no signal would come. */
+  /* If the parent died before the prctl above, no signal will come. */
   if (getppid() != (pid_t)parent) {
     say("cannot be launched: its parent %lld has exited", parent);
     return CANNOT_LAUNCH;

@@ -1,7 +1,4 @@
-/*
- * What every file of an addon needs: it reads JavaScript's arguments and returns a call's result. The lab's addon uses it
- * too.
- */
+/* Node-API helpers for reading arguments and returning results. The lab's addon uses them too. */
 
 #pragma once
 
@@ -16,15 +13,16 @@
 
 #include <node_api.h>
 
-/* Leaves the function if Node-API refuses a call. The caller in JavaScript gets an exception. */
+/* Returns from the function with a JavaScript exception if a Node-API call fails. */
 #define CHECK(call)                            \
   do {                                         \
     if ((call) != napi_ok) return refuse(env); \
   } while (0)
 
 /*
- * A function for JavaScript, as one of its members. Most take numbers and return one, or -1 and an errno. Without any member,
- * this system has no such call, and the function returns -ENOTSUP. Each table ends with a NULL name.
+ * An exported function; at most one of the pointers is set. Most take integers and return one, or
+ * -1 and errno. With no pointer set, the system lacks the call and the function returns -ENOTSUP.
+ * Each table ends with a NULL name.
  */
 struct function {
   const char *name;
@@ -33,7 +31,7 @@ struct function {
   int (*one)(int);
   int (*two)(int, int);
   int (*three)(int, int, int);
-  /* Of a descriptor and the bytes of a buffer, or only the first ones if their number follows. */
+  /* Called from JavaScript as (fd, buffer) or (fd, buffer, length). */
   ssize_t (*bytes)(int, void *, size_t);
 };
 
@@ -75,7 +73,7 @@ static inline napi_value outcome(napi_env env, int64_t result) {
   return number(env, result == -1 ? -(int64_t)errno : result);
 }
 
-/* Returns several numbers as an array. */
+/* Returns the numbers as a JavaScript array. */
 static inline napi_value list(napi_env env, const int64_t *values, uint32_t count) {
   napi_value result;
   CHECK(napi_create_array_with_length(env, count, &result));
@@ -99,7 +97,7 @@ static inline napi_status two_ints(napi_env env, napi_callback_info info, int *f
   return napi_get_value_int32(env, values[1], second);
 }
 
-/* Calls a function of a table that takes and returns numbers. */
+/* Calls a table function that takes and returns integers. */
 static inline napi_value with_numbers(napi_env env, napi_callback_info info) {
   napi_value values[3];
   size_t given = 3;
@@ -115,7 +113,7 @@ static inline napi_value with_numbers(napi_env env, napi_callback_info info) {
   return function->none == NULL ? number(env, -ENOTSUP) : outcome(env, function->none());
 }
 
-/* Calls a function of a table that takes a buffer. */
+/* Calls a table function that takes a buffer. */
 static inline napi_value with_buffer(napi_env env, napi_callback_info info) {
   napi_value values[3];
   size_t given = 3, size;

@@ -1,6 +1,4 @@
-/*
- * Options of sockets, by name.
- */
+/* getsockopt and setsockopt, with options given by name. */
 
 #include "calls.h"
 
@@ -43,7 +41,7 @@ static const struct option {
 #endif
 };
 
-/* Finds the option that an argument names; NULL if the system does not know it. */
+/* Looks up an option by name. Sets `*found` to NULL if this system lacks it. */
 static napi_status option_named(napi_env env, napi_value value, const struct option **found) {
   char name[32];
   napi_status status = napi_get_value_string_latin1(env, value, name, sizeof name, NULL);
@@ -54,7 +52,7 @@ static napi_status option_named(napi_env env, napi_value value, const struct opt
   return status;
 }
 
-/* setOption(fd, name, value): sets a number. -ENOPROTOOPT if the system does not know the name. */
+/* setOption(fd, name, value): sets an integer option. -ENOPROTOOPT if this system lacks it. */
 static napi_value set_option(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int fd, value;
@@ -67,7 +65,7 @@ static napi_value set_option(napi_env env, napi_callback_info info) {
   return outcome(env, setsockopt(fd, found->level, found->option, &value, sizeof value));
 }
 
-/* getOption(fd, name): returns a number. -ENOPROTOOPT as above. */
+/* getOption(fd, name): returns an integer option. -ENOPROTOOPT if this system lacks it. */
 static napi_value get_option(napi_env env, napi_callback_info info) {
   napi_value values[2];
   int fd, value = 0;
@@ -80,7 +78,7 @@ static napi_value get_option(napi_env env, napi_callback_info info) {
   return outcome(env, getsockopt(fd, found->level, found->option, &value, &length) == -1 ? -1 : value);
 }
 
-/* readOption(fd, name, buffer): reads the bytes of an option. Returns their number. */
+/* readOption(fd, name, buffer): copies an option's value into the buffer, and returns its size. */
 static napi_value read_option(napi_env env, napi_callback_info info) {
   napi_value values[3];
   int fd;

@@ -1,9 +1,9 @@
 /*
- * The system calls that Node.js does not offer. Used only by src/system/binding.ts.
+ * The addon with the system calls that Node.js lacks. Used only by src/system/binding.ts.
  *
- * Each function makes one system call and decides nothing. It returns a value or a negated errno, both numbers, and never
- * retries. Arguments are trusted, because TypeScript has checked them. If one still cannot be converted, the function
- * throws.
+ * Each function makes one system call, has no policy and never retries. It returns a value or a
+ * negated errno. Arguments are trusted, because TypeScript has checked them; one that cannot be
+ * converted throws.
  */
 
 #include "calls.h"

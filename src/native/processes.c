@@ -1,6 +1,4 @@
-/*
- * Calls that a process makes for itself, and for the processes that it has started.
- */
+/* System calls that affect this process or its children. */
 
 #include "calls.h"
 
@@ -18,7 +16,10 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
-/* Older headers lack these numbers; so do kernels before 5.4, which then refuse the call. They are the same everywhere. */
+/*
+ * Older headers lack these numbers, which are the same on every architecture. Kernels before 5.4
+ * reject the calls.
+ */
 #ifndef SYS_pidfd_open
 #define SYS_pidfd_open 434
 #endif
@@ -32,7 +33,7 @@ static int exit_at_once(int code) {
   _exit(code);
 }
 
-/* descriptorLimit(): how many descriptors this process may have open; the largest int if there is no limit. */
+/* descriptorLimit(): the soft RLIMIT_NOFILE; INT_MAX if it is unlimited. */
 static int descriptor_limit(void) {
   struct rlimit limit;
   if (getrlimit(RLIMIT_NOFILE, &limit) == -1) return -1;
@@ -50,14 +51,14 @@ static int parent_death_signal(int signal) {
   return prctl(PR_SET_PDEATHSIG, (unsigned long)signal, 0UL, 0UL, 0UL);
 }
 
-/* forbidDump(): this process writes no core file, and others of its user cannot trace it. */
+/* forbidDump(): disables core dumps, and tracing by other processes of the same user. */
 static int forbid_dump(void) {
   return prctl(PR_SET_DUMPABLE, 0UL, 0UL, 0UL, 0UL);
 }
 
 /*
- * scheduleAsBatch(): sets SCHED_BATCH for this thread and for processes it starts from now on, if the policy is the normal one. In
- * musl, the C library of Alpine Linux, the functions for this always fail. So this asks the kernel.
+ * scheduleAsBatch(): changes SCHED_OTHER to SCHED_BATCH for this thread and its future children.
+ * Uses raw system calls, because the wrappers in musl (Alpine Linux) always fail.
  */
 static int schedule_as_batch(void) {
   struct sched_param none = { .sched_priority = 0 };
@@ -65,7 +66,7 @@ static int schedule_as_batch(void) {
   return (int)syscall(SYS_sched_setscheduler, 0, SCHED_BATCH, &none);
 }
 
-/* pidfdOpen(pid): a descriptor of a process, close-on-exec. It is readable once the process is dead. */
+/* pidfdOpen(pid): opens a pidfd, close-on-exec. It becomes readable when the process dies. */
 static int pidfd_open(int pid) {
   return (int)syscall(SYS_pidfd_open, pid, 0U);
 }
@@ -76,8 +77,8 @@ static int pidfd_signal(int fd, int signal) {
 }
 
 /*
- * waitFor(type, id, reap): asks for the end of a child, or of any child (waitid). Never waits. Reaps it only if `reap` is not
- * 0. Returns [pid, code, status] as in siginfo_t, or 0 if none has ended.
+ * waitFor(type, id, reap): a non-blocking waitid, which reaps the child only if `reap` is nonzero.
+ * Returns [pid, code, status] from siginfo_t, or 0 if no child has exited.
  */
 static napi_value wait_for(napi_env env, napi_callback_info info) {
   napi_value values[3];
@@ -93,7 +94,7 @@ static napi_value wait_for(napi_env env, napi_callback_info info) {
 }
 #endif
 
-/* Makes a list for exec from texts that end with NUL each. NULL if there is no memory. */
+/* Builds an argv array from consecutive NUL-terminated strings. Returns NULL if out of memory. */
 static char **list_of(char *texts, size_t size) {
   size_t count = 0;
   for (size_t at = 0; at < size; at++) count += texts[at] == '\0';
@@ -107,8 +108,8 @@ static char **list_of(char *texts, size_t size) {
 }
 
 /*
- * execute(program, arguments, variables): turns this process into another program (execve). Each text ends with NUL. Returns
- * only if that fails. The program begins without blocked signals, as it would from a shell.
+ * execute(program, arguments, variables): calls execve with NUL-terminated strings, and returns
+ * only on failure. The signal mask is cleared first, as a shell would.
  */
 static napi_value execute(napi_env env, napi_callback_info info) {
   napi_value values[3];

@@ -1,6 +1,4 @@
-/*
- * Sockets: opens them, listens, accepts, and reads what the kernel knows about them.
- */
+/* System calls that open sockets, listen, accept, and query a listener's state. */
 
 #include "calls.h"
 #include "descriptor-flags.h"
@@ -58,8 +56,8 @@ static napi_value socket_pair(napi_env env, napi_callback_info info) {
 }
 
 /*
- * setLinger(fd, seconds): how long close may wait until everything is sent. With 0 it resets the connection, so that no
- * port stays in TIME_WAIT. Negative: it never waits, as usual.
+ * setLinger(fd, seconds): sets SO_LINGER. With 0, close resets the connection, which avoids
+ * TIME_WAIT. A negative value restores the default, in which close never blocks.
  */
 static int set_linger(int fd, int seconds) {
   struct linger linger = { .l_onoff = seconds >= 0, .l_linger = seconds >= 0 ? seconds : 0 };
@@ -67,8 +65,8 @@ static int set_linger(int fd, int seconds) {
 }
 
 /*
- * accept(fd): returns the new descriptor, always close-on-exec and non-blocking. Some systems would copy the listener's
- * flags.
+ * accept(fd): returns the new descriptor, always close-on-exec and non-blocking. Some systems would
+ * otherwise copy the listener's flags.
  */
 static int accept_one(int fd) {
 #ifdef HAS_ATOMIC_FLAGS
@@ -88,15 +86,15 @@ static int shutdown_read(int fd) {
   return shutdown(fd, SHUT_RD);
 }
 
-/* peek(fd, buffer): as read, but the bytes stay for whoever reads next. Never waits. */
+/* peek(fd, buffer): a non-blocking read that does not consume the data. */
 static ssize_t peek_bytes(int fd, void *data, size_t size) {
   return recv(fd, data, size, MSG_PEEK | MSG_DONTWAIT);
 }
 
 #ifdef __linux__
 /*
- * Reads the kernel's data on a TCP listener into the first `length` bytes of `state`. Fails with EINVAL if the socket does not
- * listen.
+ * Reads the first `length` bytes of a listener's TCP_INFO into `state`. Fails with EINVAL if the
+ * socket is not listening.
  */
 static int listener_info(int fd, struct tcp_info *state, socklen_t length) {
   memset(state, 0, length);
@@ -104,18 +102,21 @@ static int listener_info(int fd, struct tcp_info *state, socklen_t length) {
   return state->tcpi_state == TCP_LISTEN ? 0 : fail_with(EINVAL);
 }
 
-/* The kernel copies as many bytes as requested. So ask only for those up to the field that is needed. */
+/* The kernel copies only as many bytes as requested, so stop after the field that is needed. */
 #define UP_TO(field) (socklen_t)(offsetof(struct tcp_info, field) + sizeof(((struct tcp_info *)0)->field))
 
-/* queueDepth(fd): how many connections wait to be accepted. -EINVAL if a TCP socket does not listen. */
+/*
+ * queueDepth(fd): the number of connections in the backlog. -EINVAL if the TCP socket is not
+ * listening.
+ */
 static int queue_depth(int fd) {
   struct tcp_info state;
   return listener_info(fd, &state, UP_TO(tcpi_unacked)) == -1 ? -1 : (int)state.tcpi_unacked;
 }
 
 /*
- * queueLimit(fd): how many connections a TCP listener's backlog may hold, after the kernel has limited it. -EINVAL as
- * above.
+ * queueLimit(fd): the backlog's capacity, after the kernel has capped it. -EINVAL if the socket is
+ * not listening.
  */
 static int queue_limit(int fd) {
   struct tcp_info state;
@@ -147,17 +148,17 @@ static int bind_to_no_interface(int fd) {
 }
 
 /*
- * refuseNew(fd): from now on no new client connects to a TCP listener. Clients whose handshake has
- * begun are not affected. The filter comes first because it also lets in clients that were sent a
- * SYN cookie: they have no request socket, so their ACK must still find the listener.
+ * refuseNew(fd): stops new clients from connecting to a TCP listener, but lets handshakes in
+ * progress finish. The filter is preferred because it also admits clients that were sent a SYN
+ * cookie: they have no request socket, so their ACK must still find the listener.
  */
 static int refuse_new(int fd) {
   return drop_syn(fd) == 0 ? 0 : bind_to_no_interface(fd);
 }
 
 /*
- * Asks the kernel for connections of a port (in network order) whose handshake is under way. It looks through all connections
- * itself and tells only these, which takes some milliseconds where there are very many. Returns 1 if there are any, or 0.
+ * Asks sock_diag whether a port (in network byte order) has connections in SYN_RECV. The kernel
+ * scans all connections, which takes a few milliseconds if there are very many. Returns 1 or 0.
  */
 static int any_half_open(int family, uint16_t port) {
   struct {
@@ -190,23 +191,23 @@ static int any_half_open(int family, uint16_t port) {
   int error = size == -1 ? errno : 0;
   close(kernel);
   if (error != 0) return fail_with(error);
-  /* The first message tells: it is a connection, the end of the list, or an error. */
+  /* The first message decides: it is a connection, the end of the list, or an error. */
   if (answer.head.nlmsg_type == NLMSG_DONE) return 0;
   if (size < (ssize_t)NLMSG_LENGTH(sizeof(struct nlmsgerr))) return fail_with(EPROTO);
   if (answer.head.nlmsg_type != NLMSG_ERROR) return 1;
   return fail_with(-((struct nlmsgerr *)NLMSG_DATA(&answer.head))->error);
 }
 
-/*
- * halfOpen(fd): 1 if a client of a TCP listener, or of another one with the same port, has begun its handshake and not ended it;
- * otherwise 0.
- */
+/* halfOpen(fd): 1 if a handshake is in progress on the port of this TCP listener, otherwise 0. */
 static int half_open(int fd) {
   struct sockaddr_in6 place = { .sin6_family = AF_UNSPEC };
   socklen_t length = sizeof place;
   if (getsockname(fd, (struct sockaddr *)&place, &length) == -1) return -1;
   if (place.sin6_family != AF_INET && place.sin6_family != AF_INET6) return fail_with(EAFNOSUPPORT);
-  /* The port is at the same place for both families. A listener of IPv6 has its clients of IPv4 under its own family. */
+  /*
+   * The port has the same offset in both families. An IPv6 listener's IPv4 clients are listed under
+   * AF_INET6.
+   */
   return any_half_open(place.sin6_family, place.sin6_port);
 }
 #endif

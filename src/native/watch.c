@@ -1,6 +1,6 @@
 /*
- * The readability watch: libuv tells when a descriptor can be read. Its objects live on between
- * calls. Read its rules before you change it.
+ * Watches a descriptor for readability with uv_poll_t. Unlike the rest of the addon it keeps state
+ * between calls, so read the lifetime rules below before changing it.
  */
 
 #include "calls.h"
@@ -10,9 +10,10 @@
 #include <uv.h>
 
 /*
- * A uv_poll_t and its callback. JavaScript has its address, and uses it no more after watchClose(). If the environment ends before
- * that (process.exit, end of a worker thread), the async cleanup hook closes it, and makes the environment wait until the event loop
- * has done so. The struct is freed then, in a later turn of the event loop: a watch may be closed inside its own callback.
+ * A uv_poll_t and its callback. JavaScript holds a pointer to it, and must not use that after
+ * watchClose(). If the environment ends first (process.exit, or the end of a worker thread), the
+ * async cleanup hook closes the watch and delays teardown until that is done. The struct is freed
+ * in a later event loop turn, so a watch may be closed inside its own callback.
  */
 struct watch {
   uv_poll_t poll;
@@ -24,14 +25,14 @@ struct watch {
 
 static void watch_on_close(uv_handle_t *handle) {
   struct watch *watch = handle->data;
-  /* This also lets a waiting teardown go on. It fails only if there is no hook, and then there is nothing to undo. */
+  /* This also resumes a pending teardown. It fails only if there is no hook to remove. */
   if (watch->hook != NULL) (void)napi_remove_async_cleanup_hook(watch->hook);
   free(watch);
 }
 
 /*
- * Ends a watch: no more callbacks come. Node-API refuses these calls only if the environment has already ended, and then they
- * no longer matter.
+ * Closes a watch, after which no callback runs. These Node-API calls fail only if the environment
+ * has already ended, when they no longer matter.
  */
 static void watch_release(struct watch *watch) {
   if (watch->context != NULL) (void)napi_async_destroy(watch->env, watch->context);
@@ -42,11 +43,14 @@ static void watch_release(struct watch *watch) {
 static void watch_on_teardown(napi_async_cleanup_hook_handle hook, void *data) {
   (void)hook;
   struct watch *watch = data;
-  /* If it is already being closed, the close callback will come and remove the hook. */
+  /* If the watch is already closing, its close callback will remove the hook. */
   if (!uv_is_closing((uv_handle_t *)&watch->poll)) watch_release(watch);
 }
 
-/* Calls callback(status, events). An exception is treated like one from any event handler. */
+/*
+ * Calls callback(status, events). An exception becomes an uncaught exception, as in any event
+ * handler.
+ */
 static void watch_on_poll(uv_poll_t *poll, int status, int events) {
   struct watch *watch = poll->data;
   napi_env env = watch->env;
@@ -66,8 +70,8 @@ static void watch_on_poll(uv_poll_t *poll, int status, int events) {
 }
 
 /*
- * watchOpen(fd, callback): makes a stopped watch. libuv makes the descriptor non-blocking. -EEXIST if libuv already reads
- * it.
+ * watchOpen(fd, callback): creates a stopped watch. libuv makes the descriptor non-blocking.
+ * -EEXIST if libuv is already polling it.
  */
 static napi_value watch_open(napi_env env, napi_callback_info info) {
   napi_value values[2], name, handle;
@@ -98,7 +102,7 @@ static napi_value watch_open(napi_env env, napi_callback_info info) {
   return handle;
 }
 
-/* Reads the watch that watchOpen has returned. */
+/* Unwraps the handle that watchOpen returned. */
 static napi_status watch_of(napi_env env, napi_callback_info info, struct watch **watch) {
   napi_value values[1];
   napi_status status = arguments(env, info, 1, values);
@@ -135,7 +139,10 @@ static napi_value watch_unref(napi_env env, napi_callback_info info) {
   return number(env, 0);
 }
 
-/* watchClose(watch): once, and nothing after it. The descriptor stays open and belongs to the caller. */
+/*
+ * watchClose(watch): must be the last call on a watch. The descriptor stays open and belongs to the
+ * caller.
+ */
 static napi_value watch_close(napi_env env, napi_callback_info info) {
   struct watch *watch;
   CHECK(watch_of(env, info, &watch));

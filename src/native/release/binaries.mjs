@@ -1,15 +1,21 @@
-/** What is wrong with a compiled file that may not run here: its machine, its libraries, its names. For `prebuilds.mjs`. */
+/**
+ * Static checks of cross-compiled binaries: architecture, libraries and symbols. Used by
+ * `prebuilds.mjs`.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 const isAddon = (path) => path.endsWith('.node')
 
-/** The first name is what Node.js looks for in an addon. */
+/** The entry point that Node.js looks up in an addon, and the symbols that Node.js provides. */
 const entry = 'napi_register_module_v1'
 const fromNode = /^(napi|uv|node_api)_/
 
-/** For Linux: `inMusl` says whether musl has a function. `readelf` comes with every C compiler there. */
+/**
+ * Lists the problems of a Linux binary. `inMusl` tests whether musl has a symbol. `readelf` comes
+ * with every C toolchain there.
+ */
 export function faultsOfElf(path, machine, inMusl) {
   const questions = ['--file-header', '--program-headers', '--dynamic', '--dyn-syms']
   const { stdout } = spawnSync('readelf', ['--wide', ...questions, path], { encoding: 'utf8' })
@@ -22,7 +28,7 @@ export function faultsOfElf(path, machine, inMusl) {
     if (libraries.length > 0 || / INTERP /.test(stdout)) faults.push('is not static')
     return faults
   }
-  // musl answers for these two names.
+  // musl's loader resolves these two library names to itself.
   const foreign = libraries.filter((name) => !/^lib(c\.so\.6|pthread\.so\.0)$/.test(name))
   if (foreign.length > 0) faults.push(`needs ${foreign}`)
 
@@ -38,7 +44,7 @@ export function faultsOfElf(path, machine, inMusl) {
   return faults
 }
 
-/** For macOS. The constants are those of <mach-o/loader.h>. */
+/** Lists the problems of a macOS binary. The constants are from <mach-o/loader.h>. */
 export function faultsOfMachO(path, machine) {
   const bytes = readFileSync(path)
   const faults = []
@@ -61,7 +67,7 @@ export function faultsOfMachO(path, machine) {
   }
   const foreign = libraries.filter((name) => name !== '/usr/lib/libSystem.B.dylib')
   if (foreign.length > 0) faults.push(`needs ${foreign}`)
-  // Apple's processors refuse code without a signature; that of the linker is enough.
+  // Apple silicon refuses unsigned code; the linker's ad hoc signature is enough.
   if (!signed && machine.endsWith('arm64')) faults.push('is not signed')
   if (isAddon(path) && !bytes.includes(`_${entry}\0`)) faults.push('is not an addon')
   return faults

@@ -1,11 +1,12 @@
 /**
- * Leaves out of the package.json that is packed what only a clone needs, and puts it back afterwards. npm 12 warns whoever installs a
- * package with the script `prepare`, but an installation from git needs it. `prepack` and `postpack` run this.
+ * Strips scripts and devDependencies from package.json in `prepack`, and restores it in `postpack`.
+ * npm 12 warns about installing a package with a `prepare` script, but an install from git needs
+ * that script.
  */
 
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 
-/** Below a folder that neither git nor npm looks at. */
+/** In a folder that both git and npm ignore. */
 const whole = 'node_modules/.package-of-the-clone.json'
 
 if (process.env.npm_lifecycle_event === 'postpack') {

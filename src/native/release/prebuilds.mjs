@@ -1,7 +1,7 @@
 /**
- * `npm run prebuilds`: compiles the native code for each kind of machine that gets it ready made,
- * and checks every file. With `--compile-only` nothing is linked or kept. That is for CI: before it
- * first links, zig builds the C library of each target, which takes minutes.
+ * `npm run prebuilds`: cross-compiles the native code for every supported platform, and checks each
+ * file. `--compile-only` skips linking and keeps nothing. That is for CI, because zig takes minutes
+ * to build each target's libc before it first links.
  */
 
 import { spawnSync } from 'node:child_process'
@@ -12,9 +12,9 @@ import { faultsOfElf, faultsOfMachO } from './binaries.mjs'
 import { stampPrebuilds } from './stamp.mjs'
 
 /**
- * The addons are linked with the oldest glibc that Node.js 20 supports or an older one. musl, the C library of Alpine Linux,
- * loads the same files: it answers for the names of glibc's libraries, and the check below makes sure that it has every
- * function. The launcher contains its C library, so it starts everywhere, and faster.
+ * The addons link against a glibc no newer than the oldest that Node.js 20 supports. musl (Alpine
+ * Linux) loads the same files, and a check below verifies that it has every symbol. The launcher is
+ * static, so it runs everywhere and starts faster.
  */
 const machines = {
   'linux-x64': { addon: 'x86_64-linux-gnu.2.17', program: 'x86_64-linux-musl' },
@@ -31,7 +31,7 @@ function run(command, args) {
   if (status !== 0) throw new Error(`${command} ${args.join(' ')}: ${error ?? status}`)
 }
 
-/** The folder in which zig has the headers and C libraries of every system. */
+/** The folder with zig's headers and C libraries for all targets. */
 function zigLibraryFolder() {
   const { stdout, stderr, error } = spawnSync('zig', ['env'], { encoding: 'utf8' })
   // The output is JSON up to zig 0.14, and ZON since.
@@ -45,7 +45,7 @@ function zigLibraryFolder() {
   process.exit(1)
 }
 
-/** Where node-gyp found, or put, the headers of Node.js: this script runs after it. */
+/** The Node.js headers that node-gyp used. This script runs after it. */
 function headers() {
   const [, home] = readFileSync(join(sources, 'build/config.gypi'), 'utf8').match(
     /"nodedir": "(.+)"/,
@@ -53,7 +53,10 @@ function headers() {
   return join(home, 'include/node')
 }
 
-/** The source files of each target of binding.gyp. But for its comments, that is an object of JavaScript too. */
+/**
+ * The source files of each target in binding.gyp, which is valid JavaScript once its comments are
+ * removed.
+ */
 function sourceLists() {
   const text = readFileSync(join(sources, 'binding.gyp'), 'utf8').replace(/^ *#.*/gm, '')
   const { targets } = runInNewContext(`(${text})`)
@@ -75,7 +78,7 @@ function compile(target, files, out, flags, linkFlags) {
   else run('zig', [...cc, '-s', ...linkFlags, ...paths, '-o', out])
 }
 
-/** Compiles everything for one kind of machine, into a folder of its name below `output`. */
+/** Builds all binaries for one platform into a subfolder of `output`. */
 function build(machine, output) {
   const { addon, program } = machines[machine]
   const place = join(output, machine)
@@ -86,11 +89,11 @@ function build(machine, output) {
   mkdirSync(place, { recursive: true })
   compile(program, launch, join(place, 'launch'), [], isMac ? [] : ['-static'])
   compile(addon, preforkd, join(place, 'preforkd.node'), forAddon, shared)
-  // The lab measures Linux.
+  // The lab works only on Linux.
   if (!isMac) compile(addon, herd, join(place, 'herd.node'), forAddon, shared)
 }
 
-/** What is wrong with the files for one kind of machine. */
+/** Lists the problems of one platform's binaries. */
 function faultsOf(machine) {
   const place = join('prebuilds', machine)
   const isMac = machine.startsWith('darwin')

@@ -1,4 +1,7 @@
-/** Package managers run this in a clone, and when they install preforkd from git: builds everything, for this machine only. */
+/**
+ * The `prepare` script, run in a clone and on an install from git. Builds everything, for this
+ * platform only.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
@@ -6,7 +9,7 @@ import { join } from 'node:path'
 import { removePrivateTypes } from './public-types.mjs'
 import { hasCurrentPrebuilds } from './stamp.mjs'
 
-/** The tools that node-gyp needs, and the names that they go by. */
+/** The tools that node-gyp needs, each with its possible commands. */
 const tools = {
   'a C compiler': [process.env.CC, 'cc', 'gcc', 'clang'],
   make: ['make', 'gmake'],
@@ -26,8 +29,8 @@ const { status } = spawnSync('npm', ['run', '--silent', 'build'], { stdio: 'inhe
 if (status !== 0) process.exit(1)
 removePrivateTypes('.')
 
-// The package takes its native code from prebuilds/. Keep what `npm run prebuilds` has made of
-// these sources, which runs on more machines. Anything else there may be from an earlier commit.
+// The package ships its native code in prebuilds/. Keep the output of `npm run prebuilds` if it
+// matches these sources, because it is more portable. Anything else there may be stale.
 const built = 'src/native/build/Release'
 const place = `prebuilds/${process.platform}-${process.arch}`
 if (!hasCurrentPrebuilds('.')) {

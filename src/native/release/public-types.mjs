@@ -1,12 +1,12 @@
 /**
- * Removes the type declarations that no entry point leads to, for `prepare.mjs`. Nobody can import them, and they are a fifth
+ * Removes the .d.ts files that no entry point reaches. They cannot be imported, and make up a fifth
  * of the package.
  */
 
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-/** The files that a declaration refers to. */
+/** The files that a declaration file imports. */
 function neededBy(file) {
   const paths = readFileSync(file, 'utf8').matchAll(
     /(?:from |import |import\()['"](\.[^'"]+)\.js['"]/g,
