@@ -1,4 +1,4 @@
-/** A kid's stdout and stderr: splits them into lines, and passes these on at once. One for each kid. */
+/** Splits a kid's stdout and stderr into lines, and forwards each line immediately. */
 
 import { performance } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,9 +11,9 @@ import type { OpenPipe } from './spawn/pipes.js'
 
 export { escapeUnseen } from './sanitize.js'
 
-/** A longer line is cut, because a kid may never end it. */
+/** Longer lines are truncated, because a kid may never send the newline. */
 export const maxLineBytes = 1_048_576
-/** How many lines are remembered to explain a failed start, and how much of each. */
+/** How many lines are kept to explain a failed start, and how much of each. */
 const maxRecentLines = 50
 const maxRecentLineLength = 8_192
 
@@ -27,24 +27,24 @@ export interface OutputLine {
   readonly stream: 'stdout' | 'stderr'
   /** Without colors, and with control characters escaped. */
   readonly text: string
-  /** The same with the app's colors, if it has any. */
+  /** The line with the app's colors, if it has any. */
   readonly colored?: string
 }
 
-/** What a kid's output reveals about its failure. Complete once `KidOutput.end` has settled. */
+/** What a kid's output shows about its failure. Complete once `KidOutput.end` has settled. */
 export interface OutputSummary {
   /** The last error that the app has thrown or printed. */
   readonly lastError: AppError | undefined
-  /** Its last lines. */
+  /** The last lines of output. */
   readonly recentLines: readonly string[]
-  /** The failure report of preforkd's own kid, as long as it was not passed on. */
+  /** The failure report of preforkd's own kid, if it has not been forwarded yet. */
   readonly heldLines: readonly string[]
 }
 
-/** A line whose newline has not come yet. */
+/** A line whose newline has not arrived yet. */
 class PartialLine {
   #buffer = Buffer.alloc(0)
-  /** Its length, which may be more than was stored. */
+  /** The length of the line so far, which may exceed what was stored. */
   bytes = 0
 
   append(piece: Buffer): void {
@@ -58,7 +58,7 @@ class PartialLine {
     this.bytes += piece.length
   }
 
-  /** Returns what was stored, and begins the next line. */
+  /** Returns the stored text, and starts the next line. */
   take(): string {
     const text = this.#buffer.toString('utf8', 0, Math.min(this.bytes, maxLineBytes))
     this.bytes = 0
@@ -75,26 +75,26 @@ interface Stream {
 }
 
 /*
- * No line is dropped here. `OutputPipe` limits the time that the parent spends on output, so a kid
- * that writes faster than that waits for its pipe.
+ * Never drops a line. `OutputPipe` limits the time that the parent spends on output, so a kid that
+ * writes faster than that gets backpressure from its pipe.
  */
 export class KidOutput implements KidPart, OutputSummary {
-  /** They see stderr first. */
+  /** Filters that see stderr before it is forwarded. */
   readonly #filters: readonly KidPart[]
   readonly #onLine: (line: OutputLine) => void
   readonly #streams: Stream[] = []
   readonly #errors = new LastErrorFinder()
   readonly #recent: string[] = []
   /**
-   * When preforkd's own kid cannot start, it writes a marked line and a stack trace. These wait
-   * for `release`, so that a failed start prints them once and not for each kid.
+   * When preforkd's own kid cannot start, it writes a marked line and a stack trace. They are held
+   * until `release`, so that a failed start prints them once instead of once per kid.
    */
   readonly #held: OutputLine[] = []
   #isReleased = false
   /** How many kids write to it: a primary shares it with its workers. */
   #writers = 1
 
-  /** Opens the pipes. @throws SystemError if there are no descriptors for them */
+  /** Opens the pipes. @throws SystemError if the parent is out of file descriptors */
   constructor(
     onLine: (line: OutputLine) => void,
     openPipe: OpenPipe,
@@ -127,12 +127,14 @@ export class KidOutput implements KidPart, OutputSummary {
     return this.#held.map(({ text }) => text)
   }
 
-  /** Closes the kid's ends, and begins to read. The kid already has them. */
+  /**
+   * Closes the parent's copies of the kid's ends, and starts reading. Call this after the spawn.
+   */
   start(): void {
     for (const { pipe } of this.#streams) pipe.start()
   }
 
-  /** Closes everything. There will be no kid. */
+  /** Closes all pipes, because the kid could not be spawned. */
   abandon(): void {
     for (const { pipe } of this.#streams) pipe.abandon()
   }
@@ -149,15 +151,17 @@ export class KidOutput implements KidPart, OutputSummary {
     }
   }
 
-  /** Passes on the held lines, and holds none from now on: they cannot explain a failed start. */
+  /**
+   * Forwards the held lines and stops holding, once they are not needed to explain a failed start.
+   */
   release(): void {
     this.#isReleased = true
     for (const line of this.#held.splice(0)) this.#onLine(line)
   }
 
   /**
-   * The kid is dead. Settles when its output has ended, or after a short time if another process
-   * keeps it open. Never rejects.
+   * Call this after the kid has died. Settles at the end of its output, or after a short timeout if
+   * another process keeps the pipe open. Never rejects.
    */
   async end(): Promise<void> {
     if (--this.#writers > 0) return sleep(lastLinesMs)

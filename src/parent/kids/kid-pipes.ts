@@ -1,4 +1,4 @@
-/** The parent's ends of the two pipes to one kid: one for commands, one for statuses. */
+/** The parent's ends of a kid's command pipe and status pipe. */
 
 import { FEATURES, environmentNames as names, PROTOCOL_VERSION } from '../../protocol/limits.js'
 import { LineSplitter } from '../../protocol/line-splitter.js'
@@ -10,17 +10,17 @@ import type { InKid, KidPart } from './spawn/kid-part.js'
 import { type OpenPipe, openBothWays } from './spawn/pipes.js'
 
 /*
- * One buffer for all kids, because each read is cut into lines before the next one. It is as large as a pipe, so one read
- * empties the pipe.
+ * One buffer for all kids, because each read is split into lines before the next. It has the size
+ * of a pipe, so one read drains the pipe.
  */
 const buffer = Buffer.allocUnsafe(65_536)
 /**
- * What is read from a kid in one turn of the event loop: about 400 lines, which cost a millisecond. So a kid that sends
- * without end does not hold up the others.
+ * Limits the read from one kid per event loop turn to about 400 lines, which cost a millisecond. So
+ * a kid that floods its pipe does not delay the others.
  */
 const share = buffer.subarray(0, 4_096)
 
-/** The calls that this makes, by their names in src/system. A simulation has its own. */
+/** The system calls that this class uses, named as in src/system. A simulation replaces them. */
 const real = {
   watch: (fd: number, onReadable: OnReadable): Pick<Watch, 'start' | 'stop' | 'close'> =>
     new Watch(fd, onReadable),
@@ -29,18 +29,21 @@ const real = {
 }
 export type Descriptors = typeof real
 
-/** What comes from a kid. */
+/** Callbacks for a kid's status pipe. */
 export interface PipeEvents {
-  /** A whole line that is a status. */
+  /** A complete, valid status line. */
   status(status: Status): void
-  /** The kid has sent something that is no line of the protocol. */
+  /** The kid sent something that is not a protocol line. */
   broke(detail: string): void
   /** The status pipe was closed. */
   hangup(): void
 }
 
 export class KidPipes implements KidPart {
-  /** The kid's ends. Its environment names them, because kids in other languages know nothing else. */
+  /**
+   * The kid's ends. They are passed in environment variables, so that kids in any language find
+   * them.
+   */
   readonly spareFds: readonly [command: number, status: number]
   readonly #on: PipeEvents
   readonly #descriptors: Descriptors
@@ -49,11 +52,11 @@ export class KidPipes implements KidPart {
   readonly #watch: ReturnType<Descriptors['watch']>
   readonly #lines: LineSplitter
   #commandsEnded = false
-  /** Nothing more is read: the kid is to be killed, or is dead. */
+  /** Nothing more is read, because the kid is dead or about to be killed. */
   #isIgnored = false
   #closed = false
 
-  /** As `openBothWays`. */
+  /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
   constructor(on: PipeEvents, open: OpenPipe, descriptors: Descriptors = real) {
     this.#on = on
     this.#descriptors = descriptors
@@ -86,7 +89,10 @@ export class KidPipes implements KidPart {
     this.reaped()
   }
 
-  /** Writes a command. Returns `sent`, `full` if the kid does not read, or `gone` if the kid has closed the pipe. */
+  /**
+   * Writes a command. Returns `sent`, `full` if the kid is not reading, or `gone` if it has closed
+   * the pipe.
+   */
   send(line: string): 'sent' | 'full' | 'gone' {
     if (this.#commandsEnded) return 'gone'
     const result = this.#descriptors.writeText(this.#commandFd, line)
@@ -111,21 +117,24 @@ export class KidPipes implements KidPart {
     this.#on.hangup()
   }
 
-  /** Reads nothing more from the kid. */
+  /** Stops reading from the kid. */
   ignore(): void {
     this.#isIgnored = true
     this.#lines.stop()
     this.#watch.close()
   }
 
-  /** Closes only the command pipe, which tells the kid that its parent has gone. Statuses are still read. */
+  /**
+   * Closes only the command pipe, which the kid treats as the death of its parent. Statuses are
+   * still read.
+   */
   endCommands(): void {
     if (this.#commandsEnded) return
     this.#commandsEnded = true
     this.#descriptors.close(this.#commandFd)
   }
 
-  /** Reads the rest and closes the parent's ends. */
+  /** Reads the remaining statuses, and closes the parent's ends. */
   reaped(): void {
     if (this.#closed) return
     this.readDry()

@@ -1,4 +1,4 @@
-/** One kid as the parent sees it: its process, its pipes and its output. Made at spawn, closed when reaped. */
+/** The parent's handle on one kid: its process, its pipes and its output, from spawn to reaping. */
 
 import { performance } from 'node:perf_hooks'
 import { traitsOf } from '../../options/serves.js'
@@ -14,32 +14,35 @@ import type { ProcessEnd, SpawnedProcess } from './spawn/spawned-process.js'
 import type { WantedKid } from './spawn/wanted-kid.js'
 import { Starvation } from './starvation.js'
 
-/** How a kid ended. */
+/** How a kid exited. */
 export interface KidEnd extends ProcessEnd {
-  /** The kid ended by a signal that the parent has sent, or has left by one after it was told to leave. */
+  /**
+   * The exit was requested: caused by a signal from the parent, or by a termination signal after
+   * `leave`.
+   */
   readonly asked?: boolean
-  /** The kernel has killed the kid because memory ran out. */
+  /** The kernel's OOM killer killed the kid. */
   readonly outOfMemory?: boolean
 }
 
-/** The signals that mean the end, and the exit codes of programs that end because of them: 128 and the signal's number. */
+/** The termination signals, and the matching exit codes (128 plus the signal number). */
 const endsOfLeaving: ReadonlySet<string | number> = new Set(['SIGINT', 'SIGTERM', 130, 143])
 
-/** What comes from a kid and its process. */
+/** Callbacks for a kid's pipes and process. */
 export interface KidEvents extends PipeEvents {
   /** The pid of a kid that a `Launcher` has started is known now. */
   spawned?(pid: number): void
   /**
-   * The process is dead, or was given up. Everything that it had sent was reported before. Called once; only output may
-   * follow.
+   * The process is dead or was given up on. All its statuses have been delivered. Called once; only
+   * output may follow.
    */
   end(end: KidEnd): void
   output(line: OutputLine): void
 }
 
-/** Makes what a feature adds to a kid. */
+/** Creates a feature's per-kid resources. */
 export interface PartMaker {
-  /** @throws SystemError if there are no descriptors */
+  /** @throws SystemError if the parent is out of file descriptors */
   forKid?(kid: WantedKid, process: KidProcess, open: OpenPipe): KidPart | undefined
 }
 
@@ -64,18 +67,18 @@ export class KidProcess {
   readonly output: KidOutput
   readonly bornAt = performance.now()
   readonly starvation = new Starvation(() => this.pid, this.bornAt)
-  /** For commands and statuses; undefined for a server that takes no commands. */
+  /** The command and status pipes; undefined for a server that takes no commands. */
   readonly pipes: KidPipes | undefined
   readonly #on: KidEvents
   readonly #process: RunningProcess | undefined
-  /** Its output, its pipes, and what features add. */
+  /** The output, the pipes, and the parts that features add. */
   readonly #parts: KidPart[] = []
   readonly #sent = new Set<NodeJS.Signals>()
   #isToLeave = false
 
   /**
-   * Starts the kid, from `files` or else from those on disk. Throws SystemError if there are no descriptors for its
-   * pipes. Any later failure comes as `end`.
+   * Spawns the kid, from the open `files` of its spec or else from disk. Throws SystemError if
+   * there are no file descriptors for its pipes. Any later failure is reported through `end`.
    */
   constructor(
     wanted: WantedKid,
@@ -85,7 +88,7 @@ export class KidProcess {
   ) {
     const { options } = wanted
     this.#on = on
-    // A kid that runs as another user must not be able to hold up the parent.
+    // A kid that runs as another user must not be able to block the parent.
     const openPipe =
       launcher?.open ?? (identityOf(options)?.changes ? openGuardedPipe : openPlainPipe)
     this.output =
@@ -122,7 +125,10 @@ export class KidProcess {
     return this.#process?.pid
   }
 
-  /** Tells the kid to leave: by a command, or by SIGTERM if it takes none. Returns the same as `pipes.send`. */
+  /**
+   * Drains the kid with `leave`, or with SIGTERM if it takes no commands. Returns the same as
+   * `pipes.send`.
+   */
   leave(): 'sent' | 'full' | 'gone' {
     this.#isToLeave = true
     if (this.pipes !== undefined) return this.pipes.send(formatCommand({ type: 'leave' }))
@@ -130,7 +136,7 @@ export class KidProcess {
     return 'sent'
   }
 
-  /** Reads nothing more from the kid. */
+  /** Stops reading from the kid. */
   ignore(): void {
     for (const part of this.#parts) part.ignore?.()
   }
@@ -139,19 +145,26 @@ export class KidProcess {
     return this.#process?.openInspector() === true
   }
 
-  /** Sends a signal, unless the process is over: another process may have its number by then. */
+  /** Sends a signal, unless the process has exited and its pid may have been reused. */
   signal(signal: NodeJS.Signals): void {
     if (this.#process?.signal(signal)) this.#sent.add(signal)
-    // It may belong to another user. A kid of ours ends when its parent seems to have gone.
+    // kill() may fail if the kid runs as another user. Our own kids exit when the command pipe
+    // closes.
     else this.pipes?.endCommands()
   }
 
-  /** The kid is dead. Settles when everything that it has written was read, or after a short time. Never rejects. */
+  /**
+   * Call this after the kid has died. Settles when all its output is read, or after a short
+   * timeout. Never rejects.
+   */
   async lastWords(): Promise<void> {
     await Promise.all(this.#parts.map((part) => part.end?.()))
   }
 
-  /** A program that was given as `app` hears SIGTERM or SIGINT in its kid when it is to leave, and may end by that. */
+  /**
+   * When it is drained, an `app` receives SIGTERM or SIGINT inside its kid, and may exit by that
+   * signal.
+   */
   #isAsked({ code, signal }: ProcessEnd): boolean {
     if (signal !== null && this.#sent.has(signal)) return true
     return this.#isToLeave && (endsOfLeaving.has(signal ?? '') || endsOfLeaving.has(code ?? 0))

@@ -1,4 +1,4 @@
-/** Finds the last error that an app has thrown or printed, in the lines of its output. Pure. */
+/** Finds the last error that an app has thrown or printed in its output lines. */
 
 import { whyMark } from '../../protocol/kid-settings.js'
 import { sanitizeLine } from './sanitize.js'
@@ -9,11 +9,11 @@ export interface AppError {
   readonly message: string
   /**
    * - `reported`: preforkd's own kid has explained why it cannot start;
-   * - `error`: the line reads like an error;
-   * - `guess`: any other line on stderr, or a complaint on stdout.
+   * - `error`: the line looks like an error;
+   * - `guess`: any other line on stderr, or a line with an error keyword on stdout.
    */
   readonly kind: 'reported' | 'error' | 'guess'
-  /** When it was read, on the clock of `performance.now()`. */
+  /** When the line was read, from `performance.now()`. */
   readonly at: number
 }
 
@@ -24,10 +24,13 @@ interface Line {
 }
 
 const maxMessageLength = 1_000
-/** For this long an error is not replaced by a guess, such as "shutting down". */
+/** For this long, an error is not replaced by a guess such as "shutting down". */
 const followUpMs = 1_000
 
-/** What follows an error and is none: stack frames, inspected objects, Node's footer and warnings. */
+/**
+ * Lines that follow an error but are not one: stack frames, inspected objects, Node's footer and
+ * warnings.
+ */
 const detail =
   /^(\s|[\]})]+[,;]?$|\d+: 0x|Node\.js v\d|\(node:\d+\) |\(Use `node |Debugger |For help, see: )/
 /** Node.js underlines the source line of an uncaught exception, and prints the error next. */
@@ -38,7 +41,7 @@ const errorLabel =
 const complaint =
   /(error|exception)\b|\b(fatal|fail(ed|ure|s)?|cannot|can't|could not|couldn't|unable|refused|denied|missing|invalid|required|must|timed out|not (found|set|defined))\b/i
 const errorLevels = /^([56]0|err|error|fatal|crit|critical|alert|emerg)$/i
-/** Only a record that passes this is parsed, because most lines of a busy app are no errors. */
+/** A prefilter before JSON.parse, because most log records of a busy app are not errors. */
 const errorLevelField = /"level": ?"?([56]0|err|fatal|crit|alert|emerg)/i
 
 export class LastErrorFinder {
@@ -75,7 +78,7 @@ export class LastErrorFinder {
   }
 }
 
-/** The message of a JSON record of pino, bunyan or winston, if its level is error or above. */
+/** The message of a pino, bunyan or winston JSON record, if its level is error or above. */
 function errorInRecord(text: string): string | undefined {
   try {
     const { level, msg, message, err, error } = JSON.parse(text)

@@ -1,4 +1,7 @@
-/** A pipe by which a kid sends lines for a feature, such as the access log. What comes is checked: it may end up on a terminal. */
+/**
+ * A pipe on which a kid sends lines for a feature, such as the access log. The lines are sanitized,
+ * because they may reach a terminal.
+ */
 
 import { wholeWrite } from '../../system/descriptors.js'
 import { type OutputEvents, OutputPipe } from './output-pipe.js'
@@ -6,18 +9,21 @@ import type { KidPart } from './spawn/kid-part.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
 /**
- * How long, in milliseconds, the parent rests after a read. Each wakeup costs it more than the lines do, and nobody waits for
- * them. So it rests until the pipe, which has 64 KiB, is about a quarter full.
+ * The maximum pause after a read. A wakeup costs the parent more than the lines do, and they are
+ * not urgent, so it pauses until the 64 KiB pipe is about a quarter full.
  */
 const longestRest = 100
 const wantedBytes = 16_384
 
 const newline = 0x0a
 
-/** Gets whole lines, and how many. */
+/** Receives complete lines, and their number. */
 export type TellLines = (lines: string, count: number) => void
 
-/** Opens the pipe, which the kid finds by this name in its settings. @throws SystemError if there are no descriptors for it */
+/**
+ * Opens the pipe, whose fd the kid finds under `name` in its settings. @throws SystemError if the
+ * parent is out of file descriptors
+ */
 export function linesOfKid(name: string, tell: TellLines, open: OpenPipe): KidPart {
   const pipe = new OutputPipe(readLines(tell), open)
   return {
@@ -28,9 +34,9 @@ export function linesOfKid(name: string, tell: TellLines, open: OpenPipe): KidPa
   }
 }
 
-/** Cuts what comes into lines. */
+/** Returns pipe callbacks that split the data into sanitized lines. */
 export function readLines(tell: TellLines): OutputEvents {
-  /** The beginning of a line. */
+  /** An incomplete line from the previous chunk. */
   let half = ''
   let rest = longestRest
   return {
@@ -38,7 +44,7 @@ export function readLines(tell: TellLines): OutputEvents {
       const { lines, end, isGood } = look(chunk)
       const last = chunk.toString('latin1', end)
       if (lines === 0) {
-        // A kid of ours never begins a line without ending it.
+        // Our own kids always write complete lines.
         half = (half + last).slice(0, wholeWrite)
         return
       }
@@ -46,7 +52,7 @@ export function readLines(tell: TellLines): OutputEvents {
       tell(isGood && half === '' ? text : mend(text), lines)
       half = last.slice(0, wholeWrite)
     },
-    // The parent takes a whole pipe at once.
+    // Read the whole pipe at once.
     isFlood: () => true,
     restAfter(bytes) {
       rest = Math.min(longestRest, Math.ceil((rest * wantedBytes) / bytes))
@@ -56,8 +62,8 @@ export function readLines(tell: TellLines): OutputEvents {
 }
 
 /**
- * How many lines end in a chunk, where the last one ends, and whether all are as our own kids write them. A plain loop takes
- * 0.1 ms for 64 KiB.
+ * Counts the complete lines in a chunk, finds the end of the last one, and checks that all are
+ * short, printable ASCII. A plain loop takes 0.1 ms for 64 KiB.
  */
 function look(chunk: Buffer): { lines: number; end: number; isGood: boolean } {
   let lines = 0
@@ -78,12 +84,12 @@ const backslash = 0x5c
 const x = 0x78
 const digits = Buffer.from('0123456789abcdef')
 
-/** Escapes what does not belong in a log, and cuts lines that are too long. 0.3 ms for 64 KiB, whatever they are. */
+/** Escapes unprintable bytes, and truncates long lines. Takes 0.3 ms for 64 KiB of any content. */
 function mend(text: string): string {
   const bytes = Buffer.from(text, 'latin1')
   const mended = Buffer.allocUnsafe(4 * bytes.length)
   let length = 0
-  /** Where the present line must have ended. */
+  /** The offset at which the current line is truncated. */
   let most = wholeWrite - 1
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number

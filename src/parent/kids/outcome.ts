@@ -1,15 +1,17 @@
-/** A promise that others settle: what has become of a start, a reload, a question or a pipe. */
+/**
+ * A promise that is settled from outside, for the result of a start, a reload, a report or a pipe.
+ */
 
 export class Outcome {
   readonly promise: Promise<void>
-  /** Only the first call counts. */
+  /** Resolves the promise, or rejects it with `error`. Only the first call has an effect. */
   settle: (error?: Error) => void = () => {}
 
   constructor() {
     this.promise = new Promise((resolve, reject) => {
       this.settle = (error) => (error === undefined ? resolve() : reject(error))
     })
-    // Nobody has to wait for it, because the log reports failures too.
+    // Avoid an unhandled rejection: awaiting is optional, because failures are also logged.
     this.promise.catch(() => {})
   }
 }

@@ -1,4 +1,4 @@
-/** The pipe that carries one kid's standard output, or its standard error. Each kid has two. */
+/** A rate-limited reader for a kid's stdout or stderr pipe. */
 
 import { performance } from 'node:perf_hooks'
 import pTimeout from 'p-timeout'
@@ -8,23 +8,25 @@ import { Outcome } from './outcome.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
 /*
- * A kid may write without end, and the others must be served meanwhile. So the parent reads little
- * at a time, and only for a part of each turn of the event loop. What remains in the pipe makes the
- * watch fire again.
+ * A kid may write endlessly, and the other kids must still be served. So the parent reads in small
+ * chunks, and only for a part of each event loop turn. Data left in the pipe triggers the watch
+ * again.
  */
 
-/** What is read at once, in bytes. Even if all lines are empty, they cost the parent about a millisecond. */
+/** The normal read size. Even if all lines are empty, they cost the parent about a millisecond. */
 const little = Buffer.allocUnsafe(1_024)
-/** What is read at once of a flood: a whole pipe. */
+/** The read size in bulk mode: a whole pipe. */
 const much = Buffer.allocUnsafe(65_536)
-/** How long a kid that writes too much must wait for the next read, in milliseconds. Its own writes may wait as long. */
+/**
+ * The pause between reads from a kid that writes too much. Its own writes may block for this long.
+ */
 const rest = 20
-/** How long the output of all kids together may hold up one turn of the event loop, in milliseconds. */
+/** How long the output of all kids together may take in one event loop turn. */
 const mostOfTurn = 2
-/** How long, in milliseconds, to wait for more from a dead kid, because another process may keep its pipe open. */
+/** How long to wait for EOF after a kid has died. Another process may keep its pipe open. */
 export const afterlife = 500
 
-/** When the output of kids has had its time in this turn; undefined if nothing was read yet. */
+/** When this turn's budget runs out; undefined if nothing was read in this turn yet. */
 let turnOver: number | undefined
 
 function hasTime(): boolean {
@@ -38,20 +40,20 @@ function hasTime(): boolean {
   return now < turnOver
 }
 
-/** What the pipe calls when it is read. */
+/** Callbacks for the data of a pipe. */
 export interface OutputEvents {
-  /** These bytes are valid only during the call. */
+  /** The chunk is valid only during the call. */
   bytes(chunk: Buffer): void
-  /** Whether to read a whole pipe at once and then rest, for bytes that cost little to handle. */
+  /** Whether to read the whole pipe at once and then pause, for data that is cheap to process. */
   isFlood?(): boolean
-  /** How long, in milliseconds, to rest after a read of a flood that gave so many bytes. Default: 20. */
+  /** How long to pause after a bulk read of `bytes` bytes. Default: 20 ms. */
   restAfter?(bytes: number): number
 }
 
 export class OutputPipe {
-  /** The kid's end. */
+  /** The kid's end of the pipe. */
   readonly kidFd: number
-  /** Settles when nothing more will come. */
+  /** Settles when the pipe is closed. */
   readonly #ended = new Outcome()
   readonly #fd: number
   readonly #on: OutputEvents
@@ -60,7 +62,7 @@ export class OutputPipe {
   #closed = false
   #isKidDead = false
 
-  /** Opens the pipe. @throws SystemError if there are no descriptors for it */
+  /** Opens the pipe. @throws SystemError if the parent is out of file descriptors */
   constructor(on: OutputEvents, open: OpenPipe) {
     this.#on = on
     const { readFd, writeFd } = open('readFd')
@@ -69,28 +71,28 @@ export class OutputPipe {
     this.#watch = new Watch(readFd, () => this.#read())
   }
 
-  /** Closes the kid's end, and begins to read. The kid already has it. */
+  /** Closes the parent's copy of the kid's end, and starts reading. Call this after the spawn. */
   start(): void {
     close(this.kidFd)
     this.#watch.start()
   }
 
-  /** Closes both ends. No kid has one. */
+  /** Closes both ends, because the kid could not be spawned. */
   abandon(): void {
     close(this.kidFd)
     this.close()
   }
 
-  /** The kid is dead. Settles when everything was read, or after a short time. Never rejects. */
+  /** Call this after the kid has died. Settles at EOF, or after a short timeout. Never rejects. */
   async end(): Promise<void> {
     this.#isKidDead = true
     await pTimeout(this.#ended.promise, { milliseconds: afterlife, fallback: () => undefined })
-    // A busy parent may not have got to the kid's last lines, which usually explain its death.
+    // A busy parent may not have read the kid's last lines yet, which usually explain its death.
     if (!this.#closed) this.#readChunk(much)
     this.close()
   }
 
-  /** Reads nothing more. May be called again. */
+  /** Stops reading and closes the pipe. Idempotent. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -113,7 +115,8 @@ export class OutputPipe {
       }
       if (bytes < buffer.length) return
     } while (hasTime())
-    // This pipe has used up the turn. Without a pause it would also be first in the next one.
+    // This pipe has used up the turn's budget. Without a pause, it would be first in the next turn
+    // too.
     if (!this.#isKidDead) this.#pause(Math.min(performance.now() - began, rest))
   }
 
@@ -121,7 +124,7 @@ export class OutputPipe {
   #readChunk(buffer: Buffer): number {
     const bytes = read(this.#fd, buffer)
     if (bytes > 0) this.#on.bytes(buffer.subarray(0, bytes))
-    // The last writer has gone. If the pipe cannot be read, treat it the same way.
+    // EOF: the last writer has closed the pipe. A read error is treated the same way.
     else if (!mayGiveMore(bytes)) this.close()
     return bytes
   }

@@ -14,19 +14,21 @@ const invisible = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_
 const unseen = new RegExp(`(${flagEmoji})|(?!${printable})${invisible}`, 'gu')
 const colorOrUnseen = new RegExp(`(${color})|${unseen.source}`, 'gu')
 
-/** Escaping costs the parent 0.2 us a character. Only binary data has more in a line. */
+/**
+ * Escaping costs the parent 0.2 us per character. Only binary data needs more escapes in one line.
+ */
 const maxEscapes = 16_384
 
 /**
- * Writes control characters, bidirectional overrides and other invisible characters as \xNN or
- * \u{NNNN}. Otherwise a kid could control the terminal of a person who reads the log, or show that
- * person another line than the one that it wrote.
+ * Escapes control characters, bidirectional overrides and other invisible characters as \xNN or
+ * \u{NNNN}. Otherwise a kid could control the terminal of someone who reads the log, or make a line
+ * look different from what it wrote.
  */
 export function escapeUnseen(text: string): string {
   return text.replace(unseen, (match, flag?: string) => flag ?? escapeCharacter(match))
 }
 
-/** Like `escapeUnseen`, but keeps or strips colors, and cuts a line of binary data short. */
+/** Like `escapeInvisible`, but keeps or strips colors, and truncates a line of binary data. */
 export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
   let result = ''
   let from = 0

@@ -1,4 +1,7 @@
-/** For how long a process had no core, through no fault of its own. Asked before a kid is blamed for what it has not done. Only on Linux. */
+/**
+ * Measures how long a process waited for a CPU, so that a kid is not killed for a delay that it did
+ * not cause. Linux only.
+ */
 
 import { performance } from 'node:perf_hooks'
 import { coreTimesOf } from '../../system/processes/core-wait.js'
@@ -10,7 +13,7 @@ export class Starvation {
   #at: number
   #ran = 0
   #waited = 0
-  /** Of all its threads. */
+  /** The CPU time of all threads. */
   #cpu = 0
 
   constructor(pid: () => number | undefined, bornAt: number) {
@@ -18,7 +21,9 @@ export class Starvation {
     this.#at = bornAt
   }
 
-  /** For how many milliseconds it was ready to run and had no core, since this was last asked. */
+  /**
+   * The milliseconds for which the process was runnable but had no CPU, since the previous call.
+   */
   next(): number {
     const pid = this.#pid()
     const stat = pid === undefined ? undefined : statOf(pid)
@@ -27,9 +32,11 @@ export class Starvation {
     const now = performance.now()
     const passed = now - this.#at
     let time = waited - this.#waited
-    // The kernel has not counted the present wait yet. Whoever owes an answer does not sleep, so all that it has not run it has waited.
+    // The kernel has not accounted for the current wait yet. A kid that owes an answer does not
+    // sleep, so any time in which it did not run was spent waiting.
     if (stat.state === 'R') time = passed - (ran - this.#ran)
-    // But it sleeps while other threads collect its garbage, and they may have no core either.
+    // It does sleep while other threads collect its garbage, and those may be waiting for a CPU
+    // too.
     else if (hasReadyThread(pid)) time = Math.max(time, passed - (stat.cpu - this.#cpu))
     this.#at = now
     this.#cpu = stat.cpu
@@ -38,14 +45,16 @@ export class Starvation {
     return Math.max(0, Math.min(passed, time))
   }
 
-  /** Whether a signal or a debugger has stopped it, or may do so at any time. */
+  /**
+   * Whether the process is stopped by a signal or a debugger, or has a debugger that may stop it.
+   */
   get isStopped(): boolean {
     const pid = this.#pid()
     if (pid === undefined) return false
     return /^t$/i.test(statOf(pid)?.state ?? '') || this.isTraced
   }
 
-  /** Whether a debugger such as gdb or strace is attached to it. */
+  /** Whether a tracer such as gdb or strace is attached. */
   get isTraced(): boolean {
     const pid = this.#pid()
     return pid !== undefined && tracerOf(pid) !== undefined

@@ -1,6 +1,8 @@
-/** Counts events that are too frequent for a log line each, and reports their number once a second at most. */
+/**
+ * Counts events that are too frequent to log one by one, and reports the total at most once per
+ * second.
+ */
 
-/** How long, in milliseconds, events are counted before they are reported. */
 const period = 1_000
 
 export class Tally {
@@ -14,11 +16,11 @@ export class Tally {
 
   add(count: number): void {
     this.#count += count
-    // The log of a server that ends is closed, so `flush` must have been called by then.
+    // The timer does not keep the process alive, so call `flush` before the log is closed.
     this.#timer ??= setTimeout(() => this.flush(), period).unref()
   }
 
-  /** Reports what was counted, now. */
+  /** Reports the current count immediately. */
   flush(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

@@ -1,4 +1,4 @@
-/** Performs the effects of the core on kids and listeners, and reports them. Each parent has one, and decides when it acts. */
+/** Performs the core's effects on kids and listeners, and reports them. */
 
 import type { Action, Effect, Event, ToldEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
@@ -12,32 +12,29 @@ import { LingeringClose } from './lingering-close.js'
 import type { ParentEvents } from './parent-events.js'
 import type { Wanted, World } from './world.js'
 
-/**
- * How many kids are killed in one turn of the event loop. Each takes 0.3 ms, most of it in the kernel, and all kids may hang
- * together.
- */
+/** Each kill takes 0.3 ms, mostly in the kernel, and all kids may be blocked at the same time. */
 const mostKills = 5
 
 /** What `Actions` needs from the parent. */
 export abstract class Commander {
   abstract readonly state: State
   abstract readonly listeners: readonly Listener[]
-  /** What clients are told that no kid can serve. */
+  /** The reply for connections that are shed. */
   abstract readonly overloadReply: string | undefined
-  /** What a kid is started with. */
+  /** Everything needed to spawn a kid. */
   abstract wanted(numbers: KidNumbers): Wanted
-  /** Whether a person may have stopped the kids of a generation. */
+  /** Whether a debugger may have paused the kids of a generation. */
   abstract isDebugged(generation: number): boolean
   /** Passes an event to the core. */
   abstract tell(event: Event): void
-  /** Asks for a turn in this turn of the event loop. */
+  /** Schedules a turn of the core in the current event loop iteration. */
   abstract ask(): void
 
-  /** A kid is about to be killed. */
+  /** Called just before a kid is killed. */
   condemn(_kid: KidNumber): void {}
 }
 
-/** What is done for each kind of effect. */
+/** The handler for each type of action. */
 type Deeds = {
   readonly [Type in Action['type'] | 'up']: (effect: Effect & { readonly type: Type }) => void
 }
@@ -47,15 +44,14 @@ export class Actions {
   readonly #on: ParentEvents
   readonly #world: World
   readonly #watches: ReturnType<World['watch']>[] = []
-  /** The processes of living kids, and of dead kids whose output may still explain a failed start. */
+  /** The processes of live kids, and of dead kids whose output may still explain a failed start. */
   readonly #processes = new Map<KidNumber, KidProcess>()
-  /** The kids that are killed in the next turns. */
+  /** Kills that are deferred to the next turns. */
   readonly #kills: (Effect & { type: 'kill' })[] = []
-  /** How many were killed in this turn. */
   #killed = 0
   /** Settles when all output of dead kids has been read. */
   lastWords: Promise<void> = Promise.resolve()
-  /** Connections that were shed with a reply, and that their clients have not closed yet. */
+  /** Connections that were shed with a reply, and that the client has not closed yet. */
   readonly lingering = new LingeringClose()
 
   constructor(parent: Commander, on: ParentEvents, world: World) {
@@ -65,20 +61,23 @@ export class Actions {
     for (const number of parent.listeners.keys()) this.opened(number)
   }
 
-  /** A listener was opened, so it can be watched. One that was shut and listens again has its watch. */
+  /** Creates the watch of a newly opened listener. A reopened listener keeps its existing watch. */
   opened(listener: ListenerNumber): void {
-    // If the poller reports an error, the watch ends. Reading the length of the backlog then shows what it is.
+    // A poll error also ends the watch. The next reading of the backlog length reveals the cause.
     this.#watches[listener] ??= this.#world.watch(this.#listenerOf(listener).fd, () =>
       this.#parent.tell({ type: 'readable', listener }),
     )
   }
 
-  /** The process of a kid, if it has one. Until any kid was up, also of a dead one, whose output may say why. */
+  /**
+   * A kid's process, if it has one. Until the first kid is up, this includes dead kids, whose
+   * output may explain the failure.
+   */
   processOf(kid: KidNumber): KidProcess | undefined {
     return this.#processes.get(kid)
   }
 
-  /** Tells the core for how long the machine had no core for a kid, since it was last told. */
+  /** Reports to the core how long a kid has waited for a CPU since the last report. */
   noteStarving(kid: KidNumber): void {
     const time = this.#processes.get(kid)?.starvation.next() ?? 0
     if (time > 0) this.#parent.tell({ type: 'starved', kid, time })
@@ -91,7 +90,7 @@ export class Actions {
     else deed(effect)
   }
 
-  /** All other effects are only reported. */
+  /** Effects without a handler are only reported. */
   readonly #deeds: Deeds = {
     order: (order) => {
       const { kid, seq, listener, count, standing, forQueue } = order
@@ -130,18 +129,19 @@ export class Actions {
     shutListener: ({ listener }) => this.#world.shutListener(this.#listenerOf(listener)),
     closeListener: ({ listener: number, handedOver }) => {
       const listener = this.#listenerOf(number)
-      // Close the watch first. Kids keep the open file alive, and then the poller keeps its entry.
+      // Close the watch first: kids keep the file description open, so the poller would keep its
+      // entry.
       this.#watches[number]?.close()
-      // From now on the other parent also owns the path of a Unix socket, so do not unlink it.
+      // The new parent now owns the path of a Unix socket, so do not unlink it.
       if (handedOver) this.#world.close(listener.fd)
       else if (this.#parent.state.settings.commanded) this.#world.retireListener(listener)
-      // A server that accepts by itself decides when to stop accepting.
+      // A server that calls accept() itself decides when to stop accepting, so do not shut it down.
       else this.#world.closeListener(listener)
     },
     again: () => this.#parent.ask(),
     up: (up) => {
       this.#processes.get(up.kid)?.output.release()
-      // Now the output of kids that died before no longer explains a failed start, and can be logged.
+      // The start has not failed, so the held output of dead kids can be logged now.
       for (const [number, process] of this.#processes) {
         if (this.#parent.state.kids.has(number)) continue
         process.output.release()
@@ -151,7 +151,10 @@ export class Actions {
     },
   }
 
-  /** Calls `act` if a listener is open, and does not watch it meanwhile: its descriptor gets another socket (see `Listener.successor`). */
+  /**
+   * Runs `callback` with an open listener unwatched, so that it can replace the socket behind the
+   * fd (see `Listener.successor`). Does nothing if the listener is closed.
+   */
   whileUnwatched(listener: ListenerNumber, act: () => void): void {
     if (!this.#parent.state.listeners[listener]?.open) return
     const watch = this.#watches[listener]
@@ -170,20 +173,20 @@ export class Actions {
     this.#on.news(effect)
   }
 
-  /** Kills some of those for whom there was no time in the last turn. */
+  /** Performs the next batch of deferred kills. */
   readonly #killMore = (): void => {
     this.#killed = 0
     while (this.#killed < mostKills && this.#kills.length > 0) this.#killNext()
     if (this.#killed > 0) this.#world.setImmediate(this.#killMore)
   }
 
-  /** From now on the kid owes an answer. */
+  /** Sends a command that needs an answer. Starvation is measured first, to set its baseline. */
   #question(kid: KidNumber, command: Command): void {
     this.noteStarving(kid)
     this.#send(kid, command)
   }
 
-  /** Whether a command has reached its kid; if not, the core is told. */
+  /** Sends a command, and returns whether that succeeded. A failure is dispatched to the core. */
   #send(kid: KidNumber, command: Command): boolean {
     const sent = this.#processes.get(kid)?.pipes?.send(formatCommand(command))
     if (sent === 'sent') return true
@@ -191,7 +194,9 @@ export class Actions {
     return false
   }
 
-  /** Tells the core if a command has not reached its kid: the pipe is full, or has no reader any more. */
+  /**
+   * Dispatches `unsent` if a command was not written, because the pipe is full or has no reader.
+   */
   #note(kid: KidNumber, sent: 'sent' | 'full' | 'gone' = 'gone', seq?: number): void {
     if (sent === 'sent') return
     this.#parent.tell({ type: 'unsent', kid, why: sent, ...(seq !== undefined && { seq }) })
@@ -212,7 +217,8 @@ export class Actions {
     try {
       process = this.#world.spawn(parent.wanted(numbers), on)
     } catch (error) {
-      // There are no descriptors left. Report it later, because the effects of the present step are still being reported.
+      // Out of file descriptors. Report it later, because the current step's effects are still
+      // being performed.
       const end = { code: null, signal: null, spawnError: error as Error }
       this.#world.setImmediate(() => this.#reap(number, end))
       return
@@ -222,7 +228,7 @@ export class Actions {
   }
 
   #reap(number: KidNumber, end: KidEnd): void {
-    // It was to be killed in a later turn. That comes before its end, for whoever hears the news.
+    // If its kill was still deferred, report that first, so that `kill` always precedes the exit.
     const at = this.#kills.findIndex(({ kid }) => kid === number)
     for (const effect of at < 0 ? [] : this.#kills.splice(at, 1)) this.#on.news(effect)
     const { everUp } = this.#parent.state.pool

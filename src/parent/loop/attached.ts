@@ -1,4 +1,7 @@
-/** What a feature does for one server. The parent calls these functions, and knows nothing else of features. */
+/**
+ * The hooks through which a feature takes part in a server. The parent knows nothing else about
+ * features.
+ */
 
 import type { Duplex } from 'node:stream'
 import type { Event, ToldEffect } from '../../core/events.js'
@@ -11,122 +14,144 @@ import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEnd, Launcher, PartMaker } from '../kids/kid-process.js'
 import type { WantedKid } from '../kids/spawn/wanted-kid.js'
 
-/** A listener, and the address in the options that it was opened for. */
+/** A listener, with the configured address that it was opened for as its key. */
 export interface KeyedListener {
   readonly key: string
   readonly listener: Listener
 }
 
-/** An address whose sockets another program has opened. */
+/** An address whose sockets were inherited from another program (socket activation). */
 export type HandedAddress = Extract<ListenAddress, { kind: 'fd' | 'handed' }>
 
-/** Listeners that another program has opened. Their descriptors are its own until `keep`. */
+/** Inherited listeners. Their fds are only borrowed until `keep` is called. */
 export interface Adopted {
   readonly listeners: readonly Listener[]
   keep(): void
   abandon(): void
 }
 
-/** What the parent before has left to this one, in an upgrade. Until `answer` it is only lent. */
+/**
+ * What the old parent passes to this one in an upgrade. It is only borrowed until `answer` is
+ * called.
+ */
 export interface Handover {
-  /** The number of the first kid. */
+  /** The number for this parent's first kid. */
   readonly firstKid: number
-  /** Returns the listeners for an address in the options, once. With `name`, they are called so from now on. */
+  /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claim(key: string, name?: string): Listener[]
-  /** Returns all that are left. */
+  /** Takes all remaining listeners. */
   claimAll(): KeyedListener[]
-  /** The socket to the other parent, for features. Whoever takes it closes it. */
+  /** Takes the socket to the old parent, for features. The caller must close it. */
   takeSocket(): number | undefined
-  /** This parent is up. */
+  /** Notifies the old parent that this one is up. */
   answer(): void
-  /** Closes what was not claimed. `why`: what has gone wrong. */
+  /** Closes whatever was not claimed. `why` describes the failure. */
   discard(why?: string): void
 }
 
-/** Something that a kid does for a client. */
+/** A request or other work that a kid is doing for a client. */
 export interface Task {
-  /** As the kid has written it. */
+  /** The kid's own description. */
   readonly text: string
-  /** When it began, in milliseconds since 1970, and how long it had waited before, or 0. */
+  /** When it began, as Unix time in milliseconds, and how long it had been queued before (or 0). */
   readonly since: number
   readonly waited: number
 }
 
-/** What a kid was doing, for people. */
+/** What a kid was doing, for log messages. */
 export interface Occupation {
-  /** What it does for its clients. */
+  /** A summary of the work for its clients. */
   readonly label?: string
-  /** The same, each thing by itself. */
+  /** The individual tasks behind `label`. */
   readonly tasks?: readonly Task[]
-  /** The functions in which it is, the innermost first. */
+  /** The JavaScript stack, innermost frame first. */
   readonly stack?: readonly string[]
-  /** The same in words that follow "it was". */
+  /** The stack as a phrase that completes "it was". */
   readonly where?: string
-  /** What its process did lately, in such words too. */
+  /** The recent activity of the process, also as a phrase that completes "it was". */
   readonly was?: string
-  /** Words for the end of the sentence, if that is not known although it should be. */
+  /** A suffix for the message that explains why the stack could not be captured. */
   readonly missed?: string
 }
 
 export interface Attached extends PartMaker {
-  /** Looks whether a server can have these options: at the start and at each reload. Returns warnings. @throws UsageError */
+  /** Validates the options, at startup and on each reload. Returns warnings. @throws UsageError */
   check?(options: Options): readonly string[]
-  /** Finds what the parent before has left. @throws UsageError if this release cannot take it over */
+  /**
+   * Returns the handover from an old parent, if any. @throws UsageError if it is incompatible with
+   * this release
+   */
   inherit?(): Handover | undefined
-  /** Whether sockets were handed in with the start of this process. */
+  /** Whether this process was started with activated sockets. */
   readonly areHanded?: boolean
-  /** Makes listeners of those that these addresses name. @throws ListenError, UsageError */
+  /**
+   * Turns the inherited sockets of these addresses into listeners. @throws ListenError, UsageError
+   */
   adopt?(addresses: readonly HandedAddress[]): Adopted
-  /** Opens what it needs, or takes it from the parent before. Comes before the first kid. If it rejects, the server does not start. */
+  /**
+   * Opens the feature's resources, or takes them from the handover, before the first kid is
+   * spawned. A rejection fails the start.
+   */
   open?(handover: Handover | undefined): Promise<void>
-  /** Its listeners, which the new parent of an upgrade inherits. */
+  /** The feature's own listeners, which the new parent inherits in an upgrade. */
   readonly left?: readonly KeyedListener[]
-  /** Leaves what else it has, through this socket, once the new parent asks for it and `ready` has settled. Never rejects. */
+  /**
+   * Sends the feature's other state over the socket, once the new parent requests it and `ready`
+   * has settled. Never rejects.
+   */
   leave?(heir: Duplex, ready: () => Promise<void>): Promise<void>
-  /** Another parent has them from now on. */
+  /** The new parent now owns the feature's resources. */
   handOver?(): void
-  /** Only tries the program, beside a server that may have its places. */
+  /** Enables trial mode (`--check`): a running server may be using the same addresses and files. */
   onlyTry?(): void
-  /** Kids are about to be started. */
+  /** Called just before the first kids are spawned. */
   begin?(): void
-  /** The first kids are up. */
+  /** Called when the first kids are up. */
   ready?(): void
-  /** A listener was opened by a program, or again. */
+  /** Called when a program has opened or reopened a listener. */
   opened?(number: ListenerNumber, listener: Listener): void
   /** Returns who starts a kid, if the parent does not. */
   launcherFor?(kid: WantedKid): Launcher | undefined
   spawned?(kid: KidNumber, pid: number): void
-  /** The kid is about to be killed. */
+  /** Called just before a kid is killed. */
   condemned?(kid: KidNumber): void
-  /** Comes before the news of what was lost. */
+  /** Called when a kid has exited, before its lost connections are reported. */
   ended?(kid: KidNumber, end: KidEnd): void
   hear?(news: ToldEffect): void
-  /** Sees each event before the core takes it: many thousands a second. */
+  /**
+   * Observes each event before the core handles it. This is a hot path: many thousand calls per
+   * second.
+   */
   see?(state: State, event: Event, now: number): void
-  /** Whether a person may stop kids with these options to look at them. Then they are not killed for it. */
+  /**
+   * Whether a debugger may pause kids with these options. If so, they are not killed for being
+   * paused.
+   */
   mayPause?(options: Options): boolean
-  /** What a kid is doing, if that is asked because of something that has happened. */
+  /** What a kid is doing, if known. Used to explain a kill, a death or a blocked kid. */
   doing?(kid: KidNumber): Occupation | undefined
-  /** Whether the kernel has killed a process because memory ran out. Asked of each that ends by SIGKILL of others. */
+  /**
+   * Whether the OOM killer killed a process. Called for each SIGKILL that the parent did not send.
+   */
   wasOutOfMemory?(pid: number): boolean
-  /** How much memory there is for kids; undefined if that does not limit the pool. */
+  /** The memory available to kids; undefined if memory does not limit the pool. */
   memory?(): Memory | undefined
-  /** Has something to do before a reload, or an upgrade. */
+  /** Runs before a reload or an upgrade, which waits for the returned promise. */
   prepare?(what: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
-  /** A reload has ended, or was given up. */
+  /** Called when a reload has finished or was abandoned. */
   reloaded?(hasSucceeded: boolean): void
-  /** Lines for `--check`, where one kid runs. */
+  /** Advice for the output of `--check`, which runs a single kid. */
   advise?(pid: number, options: Options): string
   /** Called once a second while there are kids. */
   look?(): void
-  /** Why no kid could start, if this is the reason. */
+  /** The error for a failed start, if this feature knows why no kid could start. */
   readonly refusal?: Error | undefined
-  /** No more is spawned for this generation. */
+  /** Called when a generation will get no more kids, so that its resources can be freed. */
   forget?(generation: number): void
-  /** Opens its log files again by their names. */
+  /** Reopens the feature's log files after a rotation. */
   reopen?(): void
-  /** How many lines of them were lost. */
+  /** How many lines of those log files were dropped. */
   readonly dropped?: number
-  /** Every kid has gone. Never rejects, and takes at most a second. */
+  /** Called when all kids have exited. Never rejects, and takes at most a second. */
   close?(): void | Promise<void>
 }

@@ -6,12 +6,12 @@ import { descriptorLimit } from '../../system/processes/limits.js'
 import { Watch } from '../../system/watch.js'
 import { maxFirstBytes, replyTo } from './shed-reply.js'
 
-/** The same two limits as for lingering in kids. The time counts from the accept. */
+/** The same two limits as for lingering close in kids. The timeout counts from accept(). */
 const lingerTimeoutMs = 2_000
 const maxLingerBytes = 16 * 1024 * 1024
-/** One more connection closes the oldest. */
+/** Beyond this many connections, the oldest is closed. */
 const maxLingering = 512
-/** The other descriptors of the parent are for its kids. */
+/** Leave most of the parent's file descriptors for its kids. */
 const maxShareOfDescriptors = 1 / 8
 
 const discarded = Buffer.allocUnsafe(65_536)
@@ -20,18 +20,18 @@ interface Connection {
   readonly fd: number
   readonly overloadReply: string
   readonly deadline: number
-  /** The client's first bytes; undefined once it has its reply. */
+  /** The client's first bytes; undefined once the reply has been sent. */
   firstBytes: string | undefined
   bytesRead: number
   watch: Watch | undefined
 }
 
 /**
- * Closing a socket with unread bytes resets it, and so do bytes that arrive later; the client may
- * then lose the reply. So this discards what still comes until the client closes, within limits.
+ * Closing a socket with unread data sends a RST, and so does data that arrives later; the client
+ * may then lose the reply. So this discards incoming data until the client closes, within limits.
  */
 export class LingeringClose {
-  /** All have the same timeout, so the first is the next to expire, and one timer is enough. */
+  /** All have the same timeout, so the first one expires next, and a single timer is enough. */
   readonly #connections = new Set<Connection>()
   #timer: NodeJS.Timeout | undefined
 
@@ -62,7 +62,7 @@ export class LingeringClose {
     this.#timer = undefined
   }
 
-  /** Returns false if the system has no room for another watch. */
+  /** Returns false if the system cannot add another watch. */
   #watch(connection: Connection): boolean {
     try {
       connection.watch = new Watch(connection.fd, (status) => {
@@ -88,7 +88,7 @@ export class LingeringClose {
     }
   }
 
-  /** The request may have come since the last poll. */
+  /** Reads once more before closing, because the request may have arrived since the last poll. */
   #closeEarly(connection: Connection): void {
     readAndReply(connection)
     this.#close(connection)
@@ -112,8 +112,8 @@ function readAndReply(connection: Connection): boolean {
     const reply = replyTo(overloadReply, received)
     connection.firstBytes = reply === undefined ? received : undefined
     if (reply !== undefined) {
-      // At most 4 KiB, which fits any empty send buffer. If the client has gone, both calls fail,
-      // and so does the next read.
+      // The reply is at most 4 KiB, which fits any empty send buffer. If the client has
+      // disconnected, both calls fail, and so does the next read.
       write(fd, Buffer.from(reply))
       shutdownWrite(fd)
     }

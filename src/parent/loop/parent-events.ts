@@ -1,4 +1,4 @@
-/** The functions that the parent calls when something happens. The server gives them to it at the start. */
+/** The callbacks through which the parent reports to its server. */
 
 import type { ToldEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/numbers.js'
@@ -6,15 +6,15 @@ import type { OutputLine } from '../kids/kid-output.js'
 import type { KidEnd } from '../kids/kid-process.js'
 import type { Pause } from './pauses.js'
 
-/** News of the core, and events of processes. */
+/** Notifications from the core, and process events. */
 export interface ParentEvents {
   news(news: ToldEffect): void
   spawned(kid: KidNumber, pid: number): void
-  /** Called before the effects of the death. */
+  /** Called before the effects of the kid's death. */
   ended(kid: KidNumber, pid: number | undefined, end: KidEnd): void
   output(kid: KidNumber, line: OutputLine): void
-  /** The parent goes on after a pause. */
+  /** The parent has resumed after a pause. */
   paused(pause: Pause): void
-  /** A turn has ended. Called in every turn in which anything has happened. */
+  /** Called at the end of every turn in which anything happened. */
   round(): void
 }

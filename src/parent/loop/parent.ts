@@ -1,4 +1,4 @@
-/** The parent: what it does beside its rounds, by the options of the server. One for each server. */
+/** The parent: connects the accept loop with the server's options, releases and features. */
 
 import type { Check, Event } from '../../core/events.js'
 import { shedBurst } from '../../core/listeners/overload.js'
@@ -19,13 +19,18 @@ import { Rounds } from './rounds.js'
 import { settingsOf } from './settings.js'
 import { realWorld, type Wanted } from './world.js'
 
-/** How often the parent checks its listeners and the memory of kids, in milliseconds. No event reports these. */
+/**
+ * How often the parent polls its listeners and the memory of kids, for which there are no events.
+ */
 const lookEvery = 1_000
 
 export class Parent extends Rounds {
-  /** The files that kids are started from. */
+  /** The open files that kids are started from. */
   readonly files = openKidFiles()
-  /** What each generation starts from. A leaving generation keeps its release until it is gone. */
+  /**
+   * The release of each generation. A draining generation keeps its release until its last kid
+   * exits.
+   */
   readonly releases: Releases
   readonly #on: ParentEvents
   readonly #attached: readonly Attached[]
@@ -35,8 +40,9 @@ export class Parent extends Rounds {
   #everySecond: NodeJS.Timeout | undefined
 
   /**
-   * Takes over the listeners. It closes them when the server stops. `attached` take part in what it does.
-   * @throws SystemError if there are no descriptors
+   * Takes ownership of the listeners, and closes them when the server stops. `attached` are the
+   * hooks of the features.
+   * @throws SystemError if the process is out of file descriptors
    */
   constructor(
     releases: Releases,
@@ -52,28 +58,33 @@ export class Parent extends Rounds {
     this.#observers = attached.flatMap((each) => each.see?.bind(each) ?? [])
   }
 
-  /** Begins. The first turn spawns the first kid. */
+  /** Starts the loop. The first turn spawns the first kid. */
   start(): void {
-    // A parked parent has no kids and watches nothing. This timer keeps the process alive.
+    // This timer also keeps the process alive while it is parked, with no kids and no watches.
     this.#everySecond = setInterval(() => this.lookAround(), lookEvery)
     this.ask()
   }
 
   /**
-   * Replaces all kids. `release` is in force if the reload succeeds. The effects `reloaded`, `reloadFailed`, `reloadStuck`,
-   * `canaryFailed` and `canaryAborted` report the result. Call this again only after one of them.
+   * Replaces all kids, which makes `release` current if it succeeds. The result is one of the
+   * effects `reloaded`, `reloadFailed`, `reloadStuck`, `canaryFailed` and `canaryAborted`. Do not
+   * call this again before then.
    */
   reload(release: Release, check?: Check): void {
     const settings = settingsOf(release.options, this.listeners)
     for (const generation of this.releases.prune(this.state)) {
       for (const each of this.#attached) each.forget?.(generation)
     }
-    // Before the step that spawns kids. If the core refuses the reload, the release is not used.
+    // Add the release before the step that spawns kids. If the core refuses the reload, it stays
+    // unused.
     this.releases.add(this.state, release)
     this.tell({ type: 'reload', settings, check })
   }
 
-  /** A generation has failed. Call this when the old one is current again, if it will be. */
+  /**
+   * Marks a generation's release as failed. If the old generation is restored, call this
+   * afterwards.
+   */
   rejectRelease(generation: number): void {
     this.releases.noteFailure(this.state, generation)
     if (generation !== this.state.generations.current) {
@@ -81,12 +92,15 @@ export class Parent extends Rounds {
     }
   }
 
-  /** The code in a directory has failed. Freezes the pool if its new kids would load that code. */
+  /** Marks the code in a directory as failed. Freezes the pool if new kids would load that code. */
   rejectDirectory(directory: string): void {
     if (this.releases.reject(this.state, directory)) this.tell({ type: 'freeze' })
   }
 
-  /** Tells our own kids, or only one, what commands.ts says of these words. Call this before the event `stop`. */
+  /**
+   * Sends a command (see commands.ts) to all of our own kids, or to `only`. Call this before the
+   * `stop` event.
+   */
   notify(type: 'interrupt' | 'closing' | 'hurry', only?: KidNumber): void {
     const line = formatCommand({ type })
     for (const { number, generation } of this.state.kids.values()) {
@@ -95,12 +109,12 @@ export class Parent extends Rounds {
     }
   }
 
-  /** Finds out which kids hang now: see roll-call.ts. */
+  /** Pings the kids now, to find out which are blocked: see liveness.ts. */
   rollCall(): Promise<void> {
     return rollCall(this, this.actions)
   }
 
-  /** Sends a signal to a kid. Returns false if it has no process any more. */
+  /** Sends a signal to a kid. Returns false if its process is gone. */
   signal(kid: KidNumber, signal: NodeJS.Signals): boolean {
     const process = this.actions.processOf(kid)
     if (process === undefined || !this.state.kids.has(kid)) return false
@@ -108,7 +122,10 @@ export class Parent extends Rounds {
     return true
   }
 
-  /** Closes connections that wait at a listener: a few, because the event loop must go on. Returns how many it were. */
+  /**
+   * Sheds a batch of a listener's waiting connections, small enough not to block the event loop.
+   * Returns how many were closed.
+   */
   shed(listener: ListenerNumber): number {
     const before = this.state.counters.shed
     const depth = this.depths()[listener] ?? 0
@@ -118,7 +135,7 @@ export class Parent extends Rounds {
     return this.state.counters.shed - before
   }
 
-  /** A program has opened a listener, or one that was shut listens again. Returns its number. */
+  /** Registers a listener that a program has opened or reopened. Returns its number. */
   opened(listener: Listener): ListenerNumber {
     if (!this.listeners.includes(listener)) this.listeners.push(listener)
     const number = this.listeners.indexOf(listener)
@@ -128,19 +145,22 @@ export class Parent extends Rounds {
     return number
   }
 
-  /** The parent before has gone, and with it the reason to leave listeners open that no program serves. */
+  /**
+   * Shuts the listeners that no program serves. They had to stay open while the old parent was
+   * using them.
+   */
   shutAgain(): void {
     for (const { number, open } of this.state.listeners) {
       if (!open) this.actions.perform({ type: 'shutListener', listener: number })
     }
   }
 
-  /** The program of a kid serves a listener, or no longer does. */
+  /** Records that a kid's program has started or stopped serving a listener. */
   serves(kid: KidNumber, listener: ListenerNumber, on: boolean): void {
     this.tell({ type: 'listens', kid, listener, on })
   }
 
-  /** The options in force: those of the newest generation that was not given up. */
+  /** The options in effect: those of the current generation. */
   get options(): Options {
     return this.optionsOf(this.state.generations.current)
   }
@@ -150,7 +170,7 @@ export class Parent extends Rounds {
     return this.actions.processOf(kid)?.pid
   }
 
-  /** What features know of a kid. */
+  /** What the features know about a kid's current work. */
   doing(kid: KidNumber): Occupation {
     return Object.assign({}, ...this.#attached.map((each) => each.doing?.(kid)))
   }
@@ -183,7 +203,7 @@ export class Parent extends Rounds {
   protected override prepareTurn(now: number): void {
     if (now < this.#memoryLookAt) return
     const [memory] = this.#attached.flatMap((each) => each.memory?.() ?? [])
-    // The first kid that is up tells what a kid needs. So look before others are started.
+    // Until the first kid is up, the size of a kid is unknown. So check again in every turn.
     this.#memoryLookAt = memory?.ofKid === 0 ? now : now + lookEvery
     this.tell({ type: 'memory', memory })
   }

@@ -1,19 +1,25 @@
-/** Notices that the parent did nothing for a while. Asked once a second. */
+/** Detects that the parent's event loop was paused or blocked. Checked once per second. */
 
 import { performance } from 'node:perf_hooks'
 
-/** Shorter pauses, in milliseconds, are normal on a busy machine. */
+/** Shorter pauses are normal on a busy machine. */
 const shortest = 1_000
 
-/** A time in which the parent did nothing for its kids. */
+/** A period in which the parent did not serve its kids. */
 export interface Pause {
-  /** Milliseconds. */
+  /** The length of the pause, in milliseconds. */
   readonly lasted: number
-  /** Whether this process was running: something else in it has blocked the event loop. */
+  /**
+   * Whether the process was using the CPU, which means that other code in it blocked the event
+   * loop.
+   */
   readonly ran: boolean
 }
 
-/** Returns a function that is to be called every `every` milliseconds, and returns the pause since the last call, if there was one. */
+/**
+ * Returns a function to call every `intervalMs`. It returns the pause since the previous call, if
+ * any.
+ */
 export function findPauses(every: number, begun = readClocks()) {
   let before = begun
   return (clocks = readClocks()): Pause | undefined => {
@@ -24,7 +30,7 @@ export function findPauses(every: number, begun = readClocks()) {
   }
 }
 
-/** The time, and the CPU time of this process so far, in milliseconds. */
+/** The monotonic time and this process's CPU time, in milliseconds. */
 function readClocks() {
   const { user, system } = process.cpuUsage()
   return { now: performance.now(), cpu: (user + system) / 1_000 }

@@ -1,4 +1,7 @@
-/** The release of each generation: when it follows its symlink, and which one a rollback restores. */
+/**
+ * Tracks the release of each generation: when it follows its symlink, and which one a rollback
+ * restores.
+ */
 
 import { existsSync } from 'node:fs'
 import { isGoing } from '../../core/kids/kid-states.js'
@@ -11,15 +14,15 @@ import type { Options } from '../../options/registry.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
 import type { KidNumbers } from '../kids/spawn/wanted-kid.js'
 
-/** The releases of a server, each by its directory with symlinks resolved. */
+/** The releases of a server, each identified by its directory with symlinks resolved. */
 export interface ReleaseStatus {
   /** The release that new kids start from. */
   readonly current: string
-  /** The last release before it that was not rejected. Undefined if there is none. */
+  /** The last earlier release that was not rejected. Undefined if there is none. */
   readonly previous: string | undefined
   /** The release that a reload would deploy, if the symlink no longer points to `current`. */
   readonly next: string | undefined
-  /** Whether the last reload failed with the code that a reload would load again. */
+  /** Whether the last reload failed with the same code that another reload would load. */
   readonly rejected: boolean
   /** Whether kids are neither started nor recycled, because they would load rejected code. */
   readonly frozen: boolean
@@ -27,13 +30,13 @@ export interface ReleaseStatus {
 
 interface Generation {
   release: Release
-  /** The last release that had fully taken over, without failing, when this generation began. */
+  /** The last release that had been fully and successfully deployed when this generation began. */
   readonly previous: Release | undefined
   /** The directory of the last reload that failed to replace this generation. */
   rejected?: string
   /** Where the symlink pointed when a rollback began this generation. */
   readonly rolledBack: string | undefined
-  /** The last target of the symlink that was logged. */
+  /** The last symlink target that was logged. */
   logged?: string
 }
 
@@ -57,7 +60,7 @@ export class Releases {
     return this.#get(generation).release
   }
 
-  /** Stores the release of the generation that the next reload begins. */
+  /** Stores the release for the generation that the next reload will begin. */
   add({ generations }: State, release: Release): void {
     const { release: serving, previous } = this.#get(generations.current)
     const isGood = generations.reload === undefined && !this.#failed.has(serving)
@@ -68,7 +71,7 @@ export class Releases {
     })
   }
 
-  /** Removes the generations that have no kids and get none any more. Returns their numbers. */
+  /** Removes the old generations that have no kids left. Returns their numbers. */
   prune({ generations, kids }: State): number[] {
     if (generations.reload !== undefined) return []
     const living = new Set([...kids.values()].map(({ generation }) => generation))
@@ -79,7 +82,9 @@ export class Releases {
     return over
   }
 
-  /** The release that a new kid starts from. Its generation may have to follow the symlink first. */
+  /**
+   * The release for a new kid. If the generation must follow its symlink, it is re-pinned first.
+   */
   forKid(state: State, { number, generation }: KidNumbers): Release {
     const entry = this.#get(generation)
     const { release } = entry
@@ -109,8 +114,8 @@ export class Releases {
   }
 
   /**
-   * Notes that a reload of `directory` has failed. Returns whether the next kid would load that
-   * code all the same, as after a deploy in place.
+   * Records that a reload of `directory` has failed. Returns whether the next kid would load that
+   * code anyway, as after an in-place deploy.
    */
   reject({ generations, kids }: State, directory: string): boolean {
     const entry = this.#get(generations.current)
@@ -126,17 +131,19 @@ export class Releases {
     return true
   }
 
-  /** A generation has failed, so no rollback may return to its code. */
+  /** Marks a generation's release as failed, so that no rollback returns to it. */
   noteFailure({ generations }: State, generation: number): void {
     const failed = this.of(generation)
     const { previous } = this.#get(generations.current)
-    // A rollback that did not start may be tried again: its database may have been down.
+    // A rollback that failed to start may be retried: its database may just have been down.
     if (failed === previous) return
     this.#failed.add(failed)
     if (previous?.directory === failed.directory) this.#failed.add(previous)
   }
 
-  /** The release before a generation. @throws UsageError if it cannot be restored */
+  /**
+   * The release that a rollback from this generation restores. @throws UsageError if there is none
+   */
   rollbackTarget(generation: number): Release {
     const { release, previous } = this.#get(generation)
     if (previous === undefined) {
@@ -179,7 +186,7 @@ export function isRestorable(release: Release): boolean {
   return whyNotRestorable(release) === undefined
 }
 
-/** @throws UsageError if it could not */
+/** @throws UsageError if no new generation could start from this release */
 export function checkRestorable(release: Release): void {
   const why = whyNotRestorable(release)
   if (why !== undefined) throw refusal(why)
@@ -197,23 +204,23 @@ function refusal(why: string): UsageError {
   return new UsageError(`cannot roll back: ${why}`)
 }
 
-/** Where the symlink of a release points, if that is another directory by now. */
+/** The directory that a release's symlink points to now, if that has changed. */
 export function nextDirectory({ link, directory }: Release): string | undefined {
   if (link === directory) return undefined
   const now = resolveDirectories(link)
-  // A symlink that points nowhere stays unresolved.
+  // A dangling symlink is ignored.
   return now === directory || !existsSync(now) ? undefined : now
 }
 
-/** Why kids must follow the symlink; undefined if they stay with their release. */
+/** Why kids must follow the symlink; undefined if they stay pinned to their release. */
 function whyNotPinned({ options, paths, directory }: Release): string | undefined {
   if (options.pinRelease === 'off') return 'pinRelease is off'
   return paths.areGone() ? `${directory} has been deleted` : undefined
 }
 
 /**
- * An empty on-demand pool cannot mix releases, so it may follow the symlink. But it does not walk
- * into a release that has failed, or undo a rollback.
+ * An empty on-demand pool cannot mix releases, so it may follow the symlink, unless that leads to a
+ * failed release or undoes a rollback.
  */
 function whyFreeToMove(
   { generations, settings, kids }: State,

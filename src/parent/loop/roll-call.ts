@@ -1,14 +1,20 @@
-/** Finds out whether the event loops of kids turn: from what they have sent, and from what kept them from answering. */
+/**
+ * Checks whether kids are responsive, using their pending statuses and anything that kept them from
+ * running.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { KidNumber } from '../../core/numbers.js'
 import type { Actions, Commander } from './actions.js'
 
-/** How often a roll call looks for answers, in milliseconds, and how many times. */
+/** How often a probe polls for answers, and how many times at most. */
 const callEvery = 30
 const mostCalls = 33
 
-/** Before a kid is blamed for something that it has not done: reads what it has sent, and finds out if it could run. */
+/**
+ * Call this before a kid's timeout is enforced: reads its pending statuses, and checks whether it
+ * was starved or stopped.
+ */
 export function hearOut(parent: Commander, actions: Actions, number: KidNumber): void {
   const { kids } = parent.state
   const process = actions.processOf(number)
@@ -16,7 +22,7 @@ export function hearOut(parent: Commander, actions: Actions, number: KidNumber):
   const kid = kids.get(number)
   if (process === undefined || kid === undefined) return
   actions.noteStarving(number)
-  // A breakpoint stops the event loop too.
+  // A breakpoint also stops the event loop, which matters only if the kid owes an answer.
   if (kid.ping === undefined && kid.order === undefined) return
   const isDebugged = parent.isDebugged(kid.generation)
   if (isDebugged || process.starvation.isStopped) {
@@ -25,7 +31,7 @@ export function hearOut(parent: Commander, actions: Actions, number: KidNumber):
   }
 }
 
-/** The same for all kids that owe the answer to a ping. */
+/** Calls `refreshBeforeKill` for every kid with an outstanding ping. */
 export function hearPinged(parent: Commander, actions: Actions): void {
   for (const { number, ping } of parent.state.kids.values()) {
     if (ping !== undefined) hearOut(parent, actions, number)
@@ -33,8 +39,8 @@ export function hearPinged(parent: Commander, actions: Actions): void {
 }
 
 /**
- * Finds out which kids hang now, so that nobody is told that they are idle. Settles at once if all kids have spoken lately, and
- * otherwise when they have answered, or when it is clear that they do not.
+ * Pings silent kids now, so that a status does not show a blocked kid as idle. Settles immediately
+ * if all kids have sent a status recently; otherwise when they have answered or count as blocked.
  */
 export async function rollCall(parent: Commander, actions: Actions): Promise<void> {
   const { kids } = parent.state

@@ -1,4 +1,6 @@
-/** The loop of the parent: passes events to the core, one at a time, and has the effects performed that it returns. */
+/**
+ * The parent's loop: feeds events to the core one at a time, and performs the resulting effects.
+ */
 
 import { overdueKids } from '../../core/deadlines.js'
 import type { Event } from '../../core/events.js'
@@ -13,11 +15,13 @@ import { hearOut, hearPinged } from './roll-call.js'
 import type { World } from './world.js'
 
 /*
- * One turn of the event loop: timers and the poller's callbacks pass in events, and the first event asks for the check
- * phase. There `#turn` runs once, after all events. So the round knows every status that has arrived (see core/round.ts).
+ * In each event loop iteration, timers and poll callbacks dispatch events, and the first event
+ * schedules a setImmediate. There `#turn` runs once, after all events, so the round has seen every
+ * received status (see core/round.ts).
  *
- * Each event is one step of the core. All effects of a step are performed and reported before the next step. Events that
- * arise meanwhile wait until then: for instance, a pipe is closed, or the owner stops the server.
+ * Each event is one step of the core. All effects of a step are performed and reported before the
+ * next step. Events that occur in the meantime, such as a closed pipe or a call to stop(), are
+ * queued.
  */
 export abstract class Rounds extends Commander {
   readonly state: State
@@ -26,17 +30,20 @@ export abstract class Rounds extends Commander {
   readonly actions: Actions
   readonly #on: ParentEvents
   readonly #depths: number[]
-  /** Whether effects are being performed, and the events that have come in the meantime. */
+  /** Whether effects are being performed, and the events that were queued in the meantime. */
   #performing = false
   readonly #arisen: Event[] = []
-  /** Whether there is a turn in this turn of the event loop. */
+  /** Whether a turn is already scheduled for this event loop iteration. */
   #isAsked = false
   readonly #alarm: ReturnType<World['alarm']>
   #over = false
-  /** Judges each event. A simulation looks on. */
+  /** The core's step function. A simulation wraps it to observe each step. */
   protected step = step
 
-  /** Takes over the listeners. It closes them when the server stops. @throws SystemError if there are no descriptors */
+  /**
+   * Takes ownership of the listeners, and closes them when the server stops. @throws SystemError if
+   * the process is out of file descriptors
+   */
   constructor(
     world: World,
     settings: CoreSettings,
@@ -54,19 +61,21 @@ export abstract class Rounds extends Commander {
     this.#alarm = world.alarm(() => this.ask())
   }
 
-  /** Called before each turn. What it tells the core still counts in the turn. */
+  /** Called before each turn. Events that it dispatches still count in that turn. */
   protected prepareTurn(_now: number): void {}
 
-  /** Called before the core takes an event. */
+  /** Called before the core handles an event. */
   protected see(_event: Event, _now: number): void {}
 
-  /** The server has stopped. News of dead kids may follow. */
+  /** Called when the server has stopped. Notifications about dead kids may still follow. */
   protected end(): void {
     this.#over = true
     this.#alarm.close()
   }
 
-  /** Something has happened, or is wanted. The step follows now, or as soon as the present effects are done. */
+  /**
+   * Feeds an event to the core: immediately, or as soon as the current effects have been performed.
+   */
   tell(event: Event): void {
     this.ask()
     if (this.#performing) this.#arisen.push(event)
@@ -74,8 +83,9 @@ export abstract class Rounds extends Commander {
   }
 
   /**
-   * Begins a stop. Serves the connections that wait now. What kids have accepted before is none of these, so this hears first what
-   * they have said of it: on a busy machine that may be much.
+   * Begins a stop, which serves the connections that are in the backlog now. Pending statuses are
+   * read first, so that connections accepted earlier do not count toward those; on a busy machine
+   * there may be many.
    */
   stop(graceful: boolean): void {
     const depths = this.depths()
@@ -83,27 +93,27 @@ export abstract class Rounds extends Commander {
     this.tell({ type: 'stop', graceful, depths })
   }
 
-  /** Kills a kid because somebody wants it. What it has said by then still counts. */
+  /** Kills a kid at an operator's request, after reading its pending statuses. */
   kill(kid: KidNumber): void {
     this.actions.processOf(kid)?.pipes?.readDry()
     this.tell({ type: 'kill', kid })
   }
 
-  /** How many connections wait at each listener; -1 if it is closed. */
+  /** The backlog length of each listener; -1 if it is closed. */
   depths(): number[] {
     return this.listeners.map((listener, number) =>
       this.state.listeners[number]?.open ? Math.max(0, this.world.waiting(listener)) : -1,
     )
   }
 
-  /** Asks for a turn in this turn of the event loop. */
+  /** Schedules a turn of the core in the current event loop iteration. */
   ask(): void {
     if (this.#over || this.#isAsked) return
     this.#isAsked = true
     this.world.setImmediate(this.#turn)
   }
 
-  /** Call this about once a second. */
+  /** Runs the periodic checks. Call this about once per second. */
   lookAround(): void {
     hearPinged(this, this.actions)
     this.#take({ type: 'awake' }, this.world.now())
@@ -122,12 +132,14 @@ export abstract class Rounds extends Commander {
       this.#depths[number] = wantsDepth(state, number, now) ? world.waiting(listener) : 0
     }
     this.#take({ type: 'turn', depths: this.#depths }, now)
-    // The alarm only asks for the next turn.
+    // Wake up for the next deadline.
     if (!this.#over) this.#alarm.set(state.due)
     this.#on.round()
   }
 
-  /** Takes steps and performs their effects until no more events arise. */
+  /**
+   * Runs a step for the event and for any that are queued meanwhile, and performs their effects.
+   */
   #take(event: Event, now: number): void {
     this.#performing = true
     try {

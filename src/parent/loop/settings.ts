@@ -1,4 +1,4 @@
-/** Makes the core's settings from the options. Used at the start and at each reload. */
+/** Builds the core's settings from the options, at startup and on each reload. */
 
 import type { CoreSettings } from '../../core/settings.js'
 import { type NamesReadBy, type Options, valuesFor } from '../../options/registry.js'
@@ -8,7 +8,7 @@ import { kidEndsConnections } from '../kids/spawn/own-settings.js'
 
 const never = Number.POSITIVE_INFINITY
 
-/** The core's settings. If an option is off, its value is `Infinity`. */
+/** Builds the core's settings. An option that is off becomes `Infinity`. */
 export function settingsOf(options: Options, listeners: readonly Listener[]): CoreSettings {
   const { isCommanded, mayPark, startsAlone } = traitsOf(options.serves)
   const isApp = options.serves.kind === 'app'
@@ -18,7 +18,7 @@ export function settingsOf(options: Options, listeners: readonly Listener[]): Co
   ])
   return {
     ...(Object.fromEntries(read) as { [Name in NamesReadBy<'core'>]: CoreSettings[Name] }),
-    // A program may have much to do before it listens, and nobody has set it a time.
+    // An app may have a lot to do before it listens, so it has no limit unless the user sets one.
     readyTimeout: isApp && !options.given.includes('readyTimeout') ? never : options.readyTimeout,
     asksFirst: isApp,
     programsListen: options.listen.length === 0,

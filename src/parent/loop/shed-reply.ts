@@ -1,16 +1,19 @@
-/** Decides what a connection that is shed gets, from `overloadReply` and its first bytes. Pure. */
+/**
+ * Chooses the reply for a connection that is shed, from `overloadReply` and the client's first
+ * bytes.
+ */
 
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 
-/** The text to send, which may be empty; or undefined if more of the client's bytes are needed. */
+/** The text to send, which may be empty; undefined if more data from the client is needed. */
 export type Reply = string | undefined
 
-/** A request line that is longer than this is taken for HTTP without waiting for its end. */
+/** A longer request line is assumed to be HTTP without waiting for its end. */
 const maxRequestLineBytes = 1_024
-/** Room for a PROXY header of 4,096 bytes and the request line. After that, the reply is decided. */
+/** Enough for a PROXY header of 4,096 bytes plus the request line. The reply is decided by then. */
 export const maxFirstBytes = 4_096 + maxRequestLineBytes
 
-/** Without a body, so that it also answers HEAD. */
+/** The reply has no body, so that it is also valid for HEAD. */
 const rest = `503 Service Unavailable\r\nRetry-After: ${retryAfterSeconds}\r\nContent-Length: 0\r\n`
 const httpReply = `HTTP/1.1 ${rest}Connection: close\r\n\r\n`
 const scgiReply = `Status: ${rest}\r\n`
@@ -21,8 +24,8 @@ const scgiFirstHeader = 'CONTENT_LENGTH\0'
 /**
  * `received` is what the client has sent so far, in latin1. With 'http' the reply waits for the
  * request, for two reasons. Clients treat a response before their request as a protocol error. And
- * the parent does not know what a program speaks: one that uses https.createServer has the same
- * kind of listener as any other, and plain text would look like a broken certificate setup.
+ * the parent does not know a program's protocol: an https.createServer listener looks like any
+ * other, and plain text would look like a broken certificate setup.
  */
 export function replyTo(overloadReply: string, received: string): Reply {
   if (overloadReply !== 'http') return overloadReply
@@ -43,7 +46,10 @@ function replyToRequest(request: string): Reply {
   return target !== undefined && request.length >= maxRequestLineBytes ? httpReply : undefined
 }
 
-/** What follows a header of the PROXY protocol, if there is one. Undefined while it is incomplete. */
+/**
+ * The data after a PROXY protocol header, if there is one. Undefined while the header is
+ * incomplete.
+ */
 function skipProxyHeader(received: string): string | undefined {
   if (received.startsWith('PROXY ')) {
     const end = received.indexOf('\n')

@@ -1,4 +1,4 @@
-/** Sheds connections: accepts them only to close them, because no kid can serve them. */
+/** Load shedding: accepts connections only to close them, because no kid can serve them. */
 
 import { mayAcceptAgain } from '../../core/listeners/accept-errors.js'
 import { accept, closeAccepted, setNonBlocking } from '../../system/descriptors.js'
@@ -6,13 +6,13 @@ import { errnoName } from '../../system/errno.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { LingeringClose } from './lingering-close.js'
 
-/** How many connections were shed. If an error stopped this early, `code` is its name. */
+/** How many connections were shed. `code` is the errno that stopped it early. */
 export interface Shed {
   count: number
   code?: string
 }
 
-/** What connections get before they are closed, and what sends it. */
+/** The reply for shed connections, and the object that sends it. */
 export interface ShedReply {
   readonly overloadReply: string
   readonly lingering: LingeringClose
@@ -20,7 +20,7 @@ export interface ShedReply {
 
 /** Sheds at most `count` connections of a listener. Never blocks. */
 export function shed(listener: Listener, count: number, reply: ShedReply | undefined): Shed {
-  // A kid may have made the listener blocking. The parent would then wait here for a client.
+  // A kid may have cleared O_NONBLOCK, and accept() would then block the parent.
   setNonBlocking(listener.fd, true)
   for (let done = 0; done < count; done++) {
     const fd = accept(listener.fd)
@@ -30,7 +30,7 @@ export function shed(listener: Listener, count: number, reply: ShedReply | undef
       continue
     }
     const code = errnoName(fd)
-    // A kid was quicker, or the client has gone. Both are fine here.
+    // A kid was faster, or the client has disconnected. Neither is an error here.
     if (code === 'EAGAIN' || mayAcceptAgain(code)) return { count: done }
     return { count: done, code }
   }

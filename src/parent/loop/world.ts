@@ -1,4 +1,4 @@
-/** All that the loop of the parent finds around it: a clock, listeners and processes. A simulation gives it another world. */
+/** The I/O of the parent's loop: clock, listeners and processes. A simulation supplies its own. */
 
 import { Alarm } from '../../system/alarm.js'
 import { close } from '../../system/descriptors.js'
@@ -13,19 +13,21 @@ import { type KidEvents, KidProcess, type Launcher, type PartMaker } from '../ki
 import type { WantedKid } from '../kids/spawn/wanted-kid.js'
 import { shed } from './shedding.js'
 
-/** What is needed to spawn a kid. */
+/** The arguments for spawning a kid. */
 export interface Wanted {
   readonly kid: WantedKid
   readonly makers: readonly PartMaker[]
   readonly launcher?: Launcher | undefined
 }
 
-/** The world in which kids are processes. Each server has its own. The members do what Node.js and src/system call by the same names. */
+/**
+ * Creates a server's real I/O. The members behave like their namesakes in Node.js and src/system.
+ */
 export function realWorld() {
   return {
-    /** Milliseconds. The clock never goes back. */
+    /** Monotonic milliseconds. */
     now: performance.now.bind(performance),
-    /** Calls this in the check phase: once all has been heard that has come. */
+    /** Runs the callback in the check phase, after all pending I/O has been handled. */
     setImmediate: (act: () => void): void => void setImmediate(act),
     alarm: (onTime: () => void): Pick<Alarm, 'set' | 'close'> => new Alarm(onTime),
     watch: (
@@ -33,7 +35,7 @@ export function realWorld() {
       onReadable: OnReadable,
     ): Pick<Watch, 'started' | 'start' | 'stop' | 'close'> => new Watch(fd, onReadable),
     ...{ waiting, shed, shutListener, closeListener, retireListener, close },
-    /** Starts a process. @throws SystemError if there are no descriptors for its pipes */
+    /** Spawns a kid. @throws SystemError if there are no file descriptors for its pipes */
     spawn: ({ kid, makers, launcher }: Wanted, on: KidEvents) =>
       new KidProcess(kid, on, makers, launcher),
   }

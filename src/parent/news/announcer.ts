@@ -1,4 +1,4 @@
-/** Reports what happens in a server: to its log and the listeners of its events. One for each server. */
+/** Reports what happens in a server to its log and to its event listeners. */
 
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
@@ -11,14 +11,17 @@ export class Announcer {
   readonly log: Log
   readonly #emitter: EventEmitter<PreforkerEvents>
 
-  /** Opens the log. The options may bring a logger. @throws UsageError if its file cannot be opened safely */
+  /**
+   * Opens the log, unless the options supply a logger. @throws UsageError if the log file cannot be
+   * opened safely
+   */
   constructor(emitter: EventEmitter<PreforkerEvents>, options: Options) {
     const { log, name } = options
     this.#emitter = emitter
     this.log = log === undefined ? logs.open(options) : borrowLog(log, name)
   }
 
-  /** Where lines are written. */
+  /** The server's pino logger. */
   get logger(): Logger {
     return this.log.logger
   }
@@ -28,7 +31,7 @@ export class Announcer {
     this.logger[level](fields, text)
   }
 
-  /** Emits one event. If a listener throws, the error is logged and changes nothing. */
+  /** Emits an event. If a listener throws, the error is logged and ignored. */
   emit(...[name, ...payload]: PublicEvent): void {
     for (const listener of this.#emitter.rawListeners(name)) {
       try {

@@ -1,8 +1,8 @@
-/** The events of a preforker. */
+/** The public events of a Preforker. */
 
 /**
- * The events of a server. `kid` is the number of a kid, `listener` the number of a listener, from 0 in the order of
- * `listen`. If a function that listens throws, the error is logged and changes nothing.
+ * The events of a server. `kid` is a kid's number, and `listener` is a 0-based position in
+ * `listen`. If an event listener throws, the error is logged and ignored.
  */
 export interface PreforkerEvents {
   /** The first kids are up. */
@@ -15,37 +15,48 @@ export interface PreforkerEvents {
   order: [{ kid: number; seq: number; listener: number; count: number }]
   /** A kid has completed connections. */
   done: [{ kid: number; count: number }]
-  /** A kid has ended connections because they reached a limit. */
+  /** A kid has closed connections because they reached a limit. */
   cut: [{ kid: number; count: number }]
-  /** A kid has closed connections without serving them, because their clients had gone while they waited. */
+  /**
+   * A kid has closed connections without serving them, because the clients disconnected while
+   * waiting.
+   */
   skip: [{ kid: number; count: number }]
   /**
-   * The parent kills a kid. `reason` is one of the reasons in docs/protocol.md. `stack` has the functions in which it hangs, the
-   * innermost first; it is empty if that is not known.
+   * The parent is killing a kid. `reason` is one of those in docs/protocol.md. `stack` shows where
+   * the kid is blocked, innermost frame first; it is empty if that is unknown.
    */
   kill: [{ kid: number; reason: string; detail: string; stack: readonly string[] }]
-  /** A kid has ended, by exit code `code` or by `signal`. */
+  /** A kid has exited with `code`, or was terminated by `signal`. */
   gone: [
     { kid: number; pid: number | undefined; code: number | null; signal: NodeJS.Signals | null },
   ]
-  /** A turn of the parent's event loop in which anything happened has ended. This comes very often. */
+  /**
+   * The end of a turn of the parent's event loop in which anything happened. Emitted very often.
+   */
   round: []
-  /** Overload has begun (`on` is true) or has ended: connections wait, every slot is taken, and no kid may be added. */
+  /**
+   * An overload has begun (`on` is true) or ended. Overload means that connections are waiting,
+   * every slot is taken, and no kid can be added.
+   */
   overload: [{ on: boolean }]
   /** The parent has closed connections without serving them, because of overload. */
   shed: [{ listener: number; count: number }]
   /**
-   * A kid has died and has taken connections with it: `lost` that it held, of which `idle` waited for their next request,
-   * and at most `unanswered` that it may have accepted.
+   * A kid has died with open connections. It held `lost` of them, of which `idle` were waiting for
+   * their next request, and may have accepted up to `unanswered` more.
    */
   lost: [{ kid: number; lost: number; idle: number; unanswered: number; label: string }]
-  /** The first kid of a reload is being tried on real traffic. `durationMs` is 0 for the default check. */
+  /**
+   * The first kid of a reload is being tested on real traffic. `durationMs` is 0 for the default
+   * check.
+   */
   canary: [{ generation: number; kid: number; durationMs: number }]
-  /** The kids of a reload have taken over. `generation` is their generation. */
+  /** A reload has completed, and the kids of `generation` have taken over. */
   reload: [{ generation: number }]
-  /** A reload has failed, and the old kids go on. `reason` is a sentence. */
+  /** A reload has failed, and the old kids keep serving. `reason` is the error message. */
   reloadFailed: [{ reason: string }]
-  /** The server has stopped and every kid has ended. */
+  /** The server has stopped, and every kid has exited. */
   stop: []
 }
 

@@ -1,34 +1,33 @@
-/** Writes log lines to a descriptor without ever blocking the event loop. A destination for pino. */
+/** A pino destination that writes log lines to an fd without ever blocking the event loop. */
 
 import { close, write, writeSync } from 'node:fs'
 
-/** How many bytes may wait for a slow destination. Lines beyond that are dropped and counted. */
+/** How many bytes may be buffered for a slow destination. Further lines are dropped and counted. */
 export const maxWaitingBytes = 8 * 1_048_576
-/** A full non-blocking pipe (EAGAIN) is tried again after 1 ms, then 2, up to this. */
+/** After EAGAIN from a full non-blocking pipe, the retry delay doubles from 1 ms up to this. */
 const maxRetryMs = 100
 
 const stderr = 2
 const newline = 0x0a
 
-/** Lines can be written again, after `lines` lines were lost because of `cause`. */
+/** Called when writing works again, after `lines` lines were dropped because of `cause`. */
 export type OnLoss = (lines: number, cause: string) => void
 
 /*
- * Only one write is under way at a time, with everything that waits. If a write fails (a full or
- * broken disk), its lines are lost. If they were kept, they would take the place of new lines, for
- * an unknown time.
+ * Only one write is in flight at a time, and it takes all buffered lines. If it fails (a full or
+ * broken disk), its lines are dropped: keeping them would displace new lines for an unknown time.
  */
 export class LineWriter {
-  /** How many lines were lost. */
+  /** How many lines were dropped. */
   dropped = 0
   #fd: number
-  /** The new file, to be used as soon as no write to the old one is under way. */
+  /** The file to switch to as soon as no write to the old one is in flight. */
   #nextFd: number | undefined
   readonly #onLoss: OnLoss | undefined
   #waiting: string[] = []
   #waitingBytes = 0
   #isWriting = false
-  /** A failed write may have left half a line. Then the next write begins with a newline. */
+  /** A failed write may have left a partial line, so the next write must start with a newline. */
   #endsInHalfLine = false
   #reportedLosses = 0
   #isReporting = false
@@ -42,7 +41,7 @@ export class LineWriter {
     this.#onLoss = onLoss
   }
 
-  /** Writes lines, each with its newline, as soon as possible. Never throws and never waits. */
+  /** Queues newline-terminated lines for writing. Never throws and never blocks. */
   write(text: string): void {
     const bytes = Buffer.byteLength(text)
     const isFull = this.#waitingBytes + bytes > maxWaitingBytes && !this.#isReporting
@@ -55,7 +54,7 @@ export class LineWriter {
     if (!this.#isWriting) this.#writeWaiting()
   }
 
-  /** Sends the lines that wait, and all later ones, to another file. */
+  /** Redirects the buffered lines, and all later ones, to another file. */
   switchTo(fd: number): void {
     if (this.#nextFd !== undefined) closeFile(this.#nextFd)
     this.#nextFd = fd
@@ -63,18 +62,19 @@ export class LineWriter {
   }
 
   /**
-   * Writes what waits in one blocking attempt: for a process that exits without `close`. Not
-   * called `flushSync`: pino calls that after each fatal line, which would overtake a write under way.
+   * Writes the buffered lines in one blocking attempt, for a process that exits without `close`. It
+   * is not named `flushSync`, which pino calls after each fatal line: that would overtake a write
+   * in flight.
    */
   flushAtExit(): void {
     try {
       if (this.#waiting.length > 0) writeSync(this.#fd, this.#takeWaiting())
     } catch {
-      // There is no other place to report it.
+      // There is nowhere else to report the error.
     }
   }
 
-  /** Writes what waits, then closes. Never rejects. A write that hangs keeps it waiting. */
+  /** Flushes the buffered lines, then closes. Never rejects, but stays pending if a write hangs. */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed
     this.#reportLosses()
@@ -105,7 +105,8 @@ export class LineWriter {
         return
       }
       if (error !== null || written === 0) {
-        // A newline at the beginning ends a line that is in the file already.
+        // Skip the first byte: a leading newline only terminates a line that is already in the
+        // file.
         this.#lose(bytes.toString('latin1', 1), error?.code ?? 'nothing was written')
       } else {
         this.#endsInHalfLine = bytes[written - 1] !== newline
@@ -122,7 +123,9 @@ export class LineWriter {
     this.#lossCause = cause
   }
 
-  /** The report is itself a line, which must not be dropped even if the queue is still full. */
+  /**
+   * The report is itself a log line, which must not be dropped even if the buffer is still full.
+   */
   #reportLosses(): void {
     const lost = this.dropped - this.#reportedLosses
     if (lost === 0 || this.#closed !== undefined) return
@@ -142,7 +145,7 @@ export class LineWriter {
 }
 
 function closeFile(fd: number): void {
-  // The standard streams belong to the whole process. A disk may report late errors (EIO) here, but
-  // what was lost can no longer be known.
+  // The standard streams belong to the whole process. close() may report a delayed error (EIO), but
+  // it is too late to know which lines were lost.
   if (fd > stderr) close(fd, () => {})
 }

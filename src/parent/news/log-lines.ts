@@ -1,4 +1,4 @@
-/** The lines of the log that are more than one plain sentence. Each is a pure function of what has happened. */
+/** Pure functions that format the more complex log lines. */
 
 import { type Level, pino } from 'pino'
 import type { HeldConnection, KillReason, ToldEffect } from '../../core/events.js'
@@ -10,36 +10,39 @@ import type { Remains } from '../kids/spawn/spawned-process.js'
 import type { Occupation } from '../loop/attached.js'
 import type { Pause } from '../loop/pauses.js'
 
-/** A line of the log, in the order in which pino takes it. */
+/** A log line: the level, then pino's arguments. */
 export type LogLine = readonly [level: Level, fields: object, text: string]
 
-/** News of one type. */
+/** The reported effect of one type. */
 export type NewsOf<Type extends ToldEffect['type']> = ToldEffect & { readonly type: Type }
 
-/** A kid of which the log tells: its age in milliseconds, its connections, its label, and what it was doing. */
+/**
+ * What the log shows about a kid: its age in milliseconds, its connections, its label and its
+ * activity.
+ */
 export interface KidRecord extends Occupation {
   readonly pid: number | undefined
   readonly age: number
   readonly wasUp: boolean
   readonly held: number
   readonly label: string
-  /** What its process did, in words that follow "it was". */
+  /** The activity of the process, as a phrase that completes "it was". */
   readonly was: string
 }
 
-/** Says why a kid is killed, and what it had. */
+/** The log line for a kill: the reason, and what the kid was doing. */
 export function killLine({ kid, reason, detail }: NewsOf<'kill'>, killed: KidRecord): LogLine {
   const { pid, age, held, label, missed = '' } = killed
   const at = label === '' || detail.includes(label) ? '' : `, at: ${label}`
   const stuck = `${at}${wordsFor(killed)}${reason === 'hangs' ? missed : ''}`
   const doing = ofStuckKids.has(reason) ? stuck : at
   const fields = { kid, kidPid: pid, reason, age, held, label, ...stackOf(killed) }
-  // A stop need not wait for a kid that is still starting: nothing is lost.
+  // A kid that is still starting has no connections to lose, so this is not a warning.
   const level = reason === 'stop timeout' && !killed.wasUp ? 'info' : 'warn'
   return [level, fields, `killed kid ${kid}: ${reason}: ${detail}${doing}`]
 }
 
-/** Says that a kid is blocked, and what it does. */
+/** The log line for a blocked kid, with what it is doing. */
 export function blockedLine({ kid, lasted }: NewsOf<'blocked'>, blocked: KidRecord): LogLine {
   const { pid, held, label } = blocked
   const at = label === '' ? '' : `, at: ${label}`
@@ -53,23 +56,23 @@ export function blockedLine({ kid, lasted }: NewsOf<'blocked'>, blocked: KidReco
   ]
 }
 
-/** Writes a duration. */
+/** Formats a duration as seconds with one decimal. */
 export function seconds(milliseconds: number): string {
   return `${(milliseconds / 1_000).toFixed(1)} s`
 }
 
-/** What a kid was doing, to be added to a sentence: whether it ran, and where. */
+/** A message suffix that describes what a kid was doing: whether it was running, and where. */
 export function wordsFor({ was, where = '' }: Pick<KidRecord, 'was' | 'where'>): string {
   const doing = [was, where].filter((each) => each !== '').join(', ')
   return doing === '' ? '' : `; it was ${doing}`
 }
 
-/** The field of the log for the stack, if there is one. */
+/** The `stack` log field, if there is a stack. */
 export function stackOf({ stack = [] }: Occupation): Pick<Occupation, 'stack'> {
   return stack.length === 0 ? {} : { stack }
 }
 
-/** Whoever reads of these wants to know what the kid did instead. */
+/** Kill reasons for which the log adds what the kid was doing instead of responding. */
 const ofStuckKids: ReadonlySet<KillReason> = new Set([
   'accept timeout',
   'ready timeout',
@@ -81,8 +84,8 @@ const ofStuckKids: ReadonlySet<KillReason> = new Set([
 ])
 
 /**
- * Says how many connections a death has cost. If the kid had an open order, it may or may not have accepted more. Losses
- * are expected in a quick stop, or if a stop takes too long.
+ * The log line for the connections lost with a dead kid. A kid with an open order may have accepted
+ * more. During a stop, losses are expected (a quick stop, or a timeout), so the level is info.
  */
 export function lossLine(news: NewsOf<'lost'>, isStopping: boolean): LogLine {
   const { kid, lost, idle, unanswered, label } = news
@@ -98,21 +101,24 @@ export function lossLine(news: NewsOf<'lost'>, isStopping: boolean): LogLine {
   return [level, { kid, lost, idle, unanswered }, `kid ${kid} died: ${losses}${at}`]
 }
 
-/** Says a number of connections. */
+/** Formats a count as "1 connection" or "N connections". */
 export function connections(count: number): string {
   return `${count} connection${count === 1 ? '' : 's'}`
 }
 
-/** How a kid ended. */
+/** A kid that has exited. */
 export interface EndedKid {
   readonly kid: number
   readonly pid: number | undefined
   readonly end: KidEnd
-  /** What it was doing for its clients; empty if that is not known. */
+  /** What the kid was doing for its clients; empty if unknown. */
   readonly label?: string
 }
 
-/** If the kid left as it should, or by a signal of ours, this is at level debug: the reason was already logged. */
+/**
+ * The log line for a kid's exit. A clean or requested exit is at level debug, because its reason
+ * was already logged.
+ */
 export function endLine({ kid, pid, end, label = '' }: EndedKid): LogLine {
   const { code, signal, spawnError, asked, left } = end
   const who = { kid, kidPid: pid }
@@ -125,7 +131,7 @@ export function endLine({ kid, pid, end, label = '' }: EndedKid): LogLine {
   return ['warn', { ...who, code, signal, label }, `kid ${kid} ended ${describeEnd(end)}${doing}`]
 }
 
-/** Says how a kid ended, in words that follow "ended". */
+/** Describes a kid's exit, as a phrase that follows "ended". */
 export function describeEnd({ code, signal, spawnError, left, outOfMemory }: KidEnd): string {
   if (spawnError !== undefined) return `before it started: ${reasonOf(spawnError)}`
   if (left !== undefined) return 'with an unknown exit status'
@@ -140,7 +146,7 @@ function describeRemains({ tracer, lives }: Remains, pid: number | undefined): s
     : `was killed, but process ${pid} does not end${why}; goes on without it`
 }
 
-/** Says what a stop waits for. `oldest` are the connections that kids have had for longest. */
+/** The log line for what a stop is waiting for. `oldest` are the longest-running connections. */
 export function waitingLine(kids: number, oldest: readonly HeldConnection[]): LogLine {
   const each = oldest.map(({ kid, age, label }) => {
     const doing = label === '' ? '' : `: ${label}`
@@ -150,7 +156,7 @@ export function waitingLine(kids: number, oldest: readonly HeldConnection[]): Lo
   return ['info', { kids }, `waits for ${kids} ${kids === 1 ? 'kid' : 'kids'} to finish${what}`]
 }
 
-/** Says that the parent goes on after a pause. */
+/** The log line for a parent that resumes after a pause. */
 export function pauseLine({ lasted, ran }: Pause): LogLine {
   const seconds = (lasted / 1_000).toFixed(1)
   const why = ran
@@ -159,10 +165,10 @@ export function pauseLine({ lasted, ran }: Pause): LogLine {
   return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${why}`]
 }
 
-/** The levels of pino by number, for lines from a kid's own logger; and the numbers by name. */
+/** pino's level names by number, and its numbers by name. */
 const { labels, values } = pino.levels
 const numbered = labels as Record<string, Level>
-/** What other loggers write: bunyan numbers as pino, winston the words of npm or of syslog. */
+/** The levels of other loggers: bunyan uses pino's numbers, and winston the npm or syslog names. */
 const named: Record<string, Level> = {
   ...numbered,
   ...{ silly: 'trace', trace: 'trace', debug: 'debug', verbose: 'debug', http: 'debug' },
@@ -171,8 +177,8 @@ const named: Record<string, Level> = {
 }
 
 /**
- * A line that a kid has written. If it is a record of a logger, its fields are kept. `server` is the server's name in each line; a
- * kid cannot change it.
+ * Converts a line of a kid's output into a log line. A JSON log record keeps its fields. `server`
+ * is the server's name, which a kid cannot override.
  */
 export function outputLine(
   kid: number,
@@ -183,7 +189,8 @@ export function outputLine(
   const usual = stream === 'stderr' ? 'warn' : 'info'
   const record = text.startsWith('{"') ? parseRecord(text, hasColors) : undefined
   const said = record?.level
-  // A record of pino. What others have written is to be seen at `logLevel` as any other line is, so it has the usual level at least.
+  // Only pino records keep a low level. Others get at least their stream's level, so that
+  // `logLevel` shows them like any other output.
   const isOfPino = typeof said === 'number' && text.startsWith('{"level":')
   const level = (isOfPino ? numbered : named)[String(said).toLowerCase()]
   if (record === undefined || level === undefined) {
@@ -197,12 +204,16 @@ export function outputLine(
   return [shown, { ...record, kid, stream }, typeof msg === 'string' ? msg : '']
 }
 
-/** These fields say when and by whom a line was written. A kid's own values for them are not trusted. */
+/**
+ * The fields that identify when and by whom a line was written. A kid's values for them are not
+ * trusted.
+ */
 const ofTheLog = ['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'] as const
 
 function parseRecord(text: string, hasColors: boolean): Record<string, unknown> | undefined {
   try {
-    // JSON.parse may bring back escaped control characters, so escape them again. Stack traces keep their line ends.
+    // JSON.parse may decode escaped control characters, so escape them again. Stack traces keep
+    // their newlines.
     return JSON.parse(text, (key, value) => {
       if (typeof value === 'string') {
         const lines = key === 'msg' ? [value] : value.split('\n')

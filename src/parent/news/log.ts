@@ -1,4 +1,4 @@
-/** Where the parent writes its lines: to standard error, unless a feature offers more. Writing never blocks. */
+/** The parent's log, which goes to stderr unless a feature replaces it. Writing never blocks. */
 
 import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
@@ -7,38 +7,43 @@ import { exitAtOnce } from '../../system/processes/process.js'
 import { LineWriter } from './line-writer.js'
 
 const stderr = 2
-/** How long, in milliseconds, writing the last lines may take when the log is closed. */
+/** How long to wait for the last lines when the log is closed. */
 const closeTimeout = 1_000
 
 export interface Log {
   readonly logger: Logger
-  /** Whoever reads it does not see what the command writes to standard error. */
+  /** The log does not go to stderr, so its readers do not see the CLI's error messages. */
   readonly isElsewhere?: boolean
-  /** It goes to a terminal, where the colors in an app's lines are kept. */
+  /** The log goes to a terminal, so the colors in an app's lines are kept. */
   readonly hasColors?: boolean
-  /** How many lines were dropped: the reader is too slow, standard error is closed, or the disk is full. */
+  /** How many lines were dropped because of a slow reader, a closed stderr or a full disk. */
   dropped(): number
-  /** Opens the file again after a rotation. Logs that, or why it failed. Does nothing without a file. */
+  /** Reopens the file after a log rotation, and logs the result. Does nothing without a file. */
   reopen(): void
-  /** Writes what waits, and nothing that comes later. Also settles if writing is impossible. Never rejects. */
+  /**
+   * Flushes the buffered lines, and drops later ones. Settles even if writing fails. Never rejects.
+   */
   close(): Promise<void>
 }
 
-/** The options that say how a log looks. */
+/** The options that configure the log. */
 export type LogWishes = Pick<Options, 'logLevel'> & Partial<Options>
 
-/** Opens the log of a server. A feature that offers more puts its own here. @throws UsageError if it cannot be opened safely */
+/**
+ * Opens a server's log. A feature may replace `open`. @throws UsageError if the log cannot be
+ * opened safely
+ */
 export const logs: { open(options: LogWishes): Log } = { open: openOnStderr }
 
-/** What each line looks like, and what becomes of it on its way. */
+/** How lines are formatted: pino's options, and a transform in front of the destination. */
 interface Look {
   readonly lines?: LoggerOptions
   readonly through?: (to: DestinationStream) => DestinationStream
 }
 
 /**
- * Each line is a JSON object. The parent's event loop never waits for the log. So a slow reader or a full disk costs log lines, but
- * no connections.
+ * Opens a JSON log on stderr. The parent's event loop never waits for it, so a slow reader or a
+ * full disk costs log lines, not connections.
  */
 export function openOnStderr({ logLevel, name }: LogWishes, { lines, through }: Look = {}): Log {
   const writer = new LineWriter(stderr, (lost, cause) => logLoss(logger, lost, cause))
@@ -57,20 +62,22 @@ export function openOnStderr({ logLevel, name }: LogWishes, { lines, through }: 
   }
 }
 
-/** A program that embeds a server may exit without stopping it. Its last lines still count. */
+/** An embedding program may exit without stopping its server. These writers are flushed then. */
 const openWriters = new Set<LineWriter>()
 
 function flushOpenWriters(): void {
   for (const writer of openWriters) writer.flushAtExit()
 }
 
-/** Logs that the log has a gap. */
+/** Logs how many lines were dropped. */
 export function logLoss(logger: Logger, lost: number, cause: string): void {
   const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
   logger[level]({ lost }, `log lines can be written again: ${lost} were lost (${cause})`)
 }
 
-/** Writes the last lines. What ends after the server, as an upgrade may, logs nothing more. */
+/**
+ * Flushes and closes the log. Anything that outlives the server, such as an upgrade, is silenced.
+ */
 export function closeLog(logger: Logger, writer: LineWriter): Promise<void> {
   const closed = writer.close()
   logger.level = 'silent'
@@ -85,7 +92,7 @@ export function loggerOn(
   return pino({ level: logLevel, base: { name, pid: process.pid }, ...lines }, stream)
 }
 
-/** Waits for the last lines, but not for ever. A write may hang, and the exit must not wait for it. */
+/** Waits for the last lines, with a timeout, because a hanging write must not prevent the exit. */
 export async function within(closed: Promise<void>): Promise<void> {
   // A normal exit would wait for the thread that is stuck in write(2).
   const exitWithoutWaiting = () => void process.prependOnceListener('exit', exitAtOnce)
@@ -93,10 +100,11 @@ export async function within(closed: Promise<void>): Promise<void> {
 }
 
 /**
- * Uses a logger that the embedding program brought. preforkd does not close or reopen it, and does not count its losses.
+ * Wraps a logger that the embedding program supplied. preforkd does not close or reopen it, or
+ * count its dropped lines.
  */
 export function borrowLog(brought: Logger, name?: string): Log {
-  // The program may log lines of several servers there, or of this one without a name.
+  // Add the name, because the program may use the same logger for several servers.
   const logger = name === undefined ? brought : brought.child({ name })
   return { logger, dropped: () => 0, reopen: () => {}, close: async () => {} }
 }

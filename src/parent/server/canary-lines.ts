@@ -1,4 +1,4 @@
-/** The sentences about a canary, for the log and for whoever has asked for the reload. Pure. */
+/** Formats the messages about a canary, for the log and for the caller of the reload. */
 
 import { formatDuration } from '../../options/durations.js'
 import { describeEnd, type EndedKid, type LogLine, type NewsOf } from '../news/log-lines.js'
@@ -20,7 +20,7 @@ export function canaryPassedLine(news: NewsOf<'canaryPassed'>): LogLine {
   return ['info', { generation, requests, errors }, text]
 }
 
-/** The evidence against a release. `crashed` is the last of its kids that died. */
+/** Describes the evidence against a release. `crashed` is the last of its kids that died. */
 export function describeFailure(
   { failure, fresh, old, failingPath }: NewsOf<'canaryFailed'>,
   crashed: EndedKid | undefined,

@@ -3,31 +3,33 @@
 import type { Evidence } from '../../core/canary/verdict.js'
 import type { State } from '../../core/scoreboard.js'
 
-/** What one release has done since the canary began. */
+/** The statistics of one release since the canary began. */
 export interface ComparedRelease {
-  /** Its generation of kids. */
+  /** The generation of the release's kids. */
   readonly generation: number
-  /** The requests that it has answered; for protocols without status codes, its connections. */
+  /** The requests answered; for protocols without status codes, the connections. */
   readonly requests: number
-  /** Its responses with a 5xx status other than 503. */
+  /** The responses with a 5xx status other than 503. */
   readonly errors: number
-  /** How many of its kids have crashed or hung. */
+  /** How many of the release's kids crashed or were killed for being blocked. */
   readonly crashes: number
 }
 
-/** A new release that is being tried on real traffic. */
+/** A new release that is being tested on real traffic. */
 export interface CanaryStatus {
-  /** How long it is to run, in milliseconds; 0 for the short check of every reload. */
+  /** How long the canary runs, in milliseconds; 0 for the short default check. */
   readonly durationMs: number
-  /** When its first kid came up, in milliseconds since 1970; undefined while that kid starts. */
+  /**
+   * When its first kid came up, as Unix time in milliseconds; undefined while that kid is starting.
+   */
   readonly since: number | undefined
-  /** The release that is being tried. */
+  /** The release under test. */
   readonly new: ComparedRelease
-  /** The release that served before it. */
+  /** The release that it would replace. */
   readonly old: ComparedRelease
 }
 
-/** `epoch` is what to add to the times of the state. @internal */
+/** `epoch` is the offset from the state's monotonic times to Unix time. @internal */
 export function canaryStatusOf({ generations }: State, epoch: number): CanaryStatus | undefined {
   const { canary, reload, current } = generations
   if (canary === undefined) return undefined

@@ -1,14 +1,20 @@
-/** Makes reloads and upgrades take turns. While one is under way, all further ones of a kind become one. */
+/**
+ * Runs reloads and upgrades one at a time. Requests of the same kind that arrive meanwhile are
+ * coalesced.
+ */
 
 import { Outcome } from '../kids/outcome.js'
 
-/** A rollback is a reload, except that the two never become one. */
+/** A rollback is a kind of reload, but the two are never coalesced. */
 type Kind = 'reload' | 'rollback' | 'upgrade'
 
 const isReload = (asked: Asked | undefined): boolean =>
   asked !== undefined && asked.kind !== 'upgrade'
 
-/** Makes a change. Settles when the change has ended. If `signal` is aborted, it was taken back, and must change nothing more. */
+/**
+ * Performs a change, and settles when it is done. If `signal` is aborted, it was canceled and must
+ * stop.
+ */
 export type Change = (signal: AbortSignal) => Promise<void>
 
 interface Asked {
@@ -18,14 +24,14 @@ interface Asked {
   readonly control: AbortController
 }
 
-/** The changes of one server. */
+/** The queue of a server's reloads, rollbacks and upgrades. */
 export class Changes {
   #present: Asked | undefined
-  /** Whether the present change is a reload whose options are not in force yet. */
+  /** Whether the current change is a reload whose options are not in effect yet. */
   #reads = false
-  /** By kind, in the order of the first request. */
+  /** The queued requests by kind, in order of first request. */
   readonly #waiting = new Map<Kind, Asked>()
-  /** What to do once the options of every reload are in force. */
+  /** Callbacks to run once the options of every requested reload are in effect. */
   #after: (() => void)[] = []
 
   readonly #onReloadAwaited: () => void
@@ -35,26 +41,26 @@ export class Changes {
     this.#onReloadAwaited = onReloadAwaited
   }
 
-  /** Whether a change of this kind is under way or waits. */
+  /** Whether a change of this kind is running or queued. */
   isAsked(kind: 'reload' | 'upgrade'): boolean {
     const all = [this.#present, ...this.#waiting.values()]
     return all.some((asked) => (kind === 'reload' ? isReload(asked) : asked?.kind === kind))
   }
 
-  /** Whether a change waits for the present one. */
+  /** Whether a change is queued behind the current one. */
   get hasWaiting(): boolean {
     return this.#waiting.size > 0
   }
 
   /**
-   * Asks for a change. It begins now, or when the earlier ones have ended. If several of a kind wait, only the last one is
-   * made, and all callers hear of its end.
+   * Queues a change, which starts when all earlier ones are done. Of several queued changes of one
+   * kind, only the last is performed, and all callers get its result.
    */
   ask(kind: Kind, change: Change): Promise<void> {
     const waiting = this.#waiting.get(kind)
     if (waiting !== undefined) {
       waiting.change = change
-      // Of a reload and a rollback, the one that was asked for last must be made last.
+      // Of a reload and a rollback, the one requested last must run last.
       if (isReload(waiting) && this.#waiting.has(kind === 'reload' ? 'rollback' : 'reload')) {
         this.#waiting.delete(kind)
         this.#waiting.set(kind, waiting)
@@ -68,19 +74,24 @@ export class Changes {
     return asked.end.promise
   }
 
-  /** Calls `action` when the options of every reload that was asked for so far are in force; now, if there is none. */
+  /**
+   * Calls `action` once the options of every reload requested so far are in effect; immediately if
+   * there is none.
+   */
   afterReloads(action: () => void): void {
     this.#after.push(action)
     this.#flush()
   }
 
-  /** The options of the present reload are in force from now on. If this is not called, the end of the reload counts. */
+  /**
+   * Marks the current reload's options as in effect. Otherwise that happens when the reload ends.
+   */
   inForce(): void {
     this.#reads = false
     this.#flush()
   }
 
-  /** Takes back all reloads, including the present one. The callers get `reason`. */
+  /** Cancels all reloads, including the current one. Their promises reject with `reason`. */
   takeBackReloads(reason: Error): void {
     const waiting = [...this.#waiting.values()].filter(isReload)
     for (const { kind } of waiting) this.#waiting.delete(kind)

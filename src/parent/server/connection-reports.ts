@@ -1,4 +1,4 @@
-/** Asks kids about their connections, and collects the answers. Owned by the preforker. */
+/** Requests connection reports from kids, and collects the answers. */
 
 import pTimeout from 'p-timeout'
 import type { Kid } from '../../core/kids/kid-record.js'
@@ -6,20 +6,20 @@ import { mayAsk } from '../../core/scoreboard.js'
 import { Outcome } from '../kids/outcome.js'
 import type { Parent } from '../loop/parent.js'
 
-/** A detached connection: it lives on without a slot. */
+/** A detached connection, which stays open without a slot. */
 export interface DetachedStatus {
   /** The number of its kid. */
   readonly kid: number
-  /** Its number in this kid. It is never used again. */
+  /** The connection's ID within its kid. Never reused. */
   readonly id: number
-  /** What its handler says that it is doing. */
+  /** The handler's description of what it is doing. */
   readonly status: string
 }
 
-/** What a kid says of its connections. */
+/** A kid's report on its connections. */
 export interface ToldConnections {
   readonly detached: DetachedStatus[]
-  /** Who the clients of connections in slots are, each with the number of its order. */
+  /** The clients of the connections in slots, each with the number of its order. */
   readonly clients: { readonly seq: number; readonly text: string }[]
 }
 
@@ -31,12 +31,13 @@ interface Inquiry {
 
 /** @internal */
 export class ConnectionReports {
-  /** For each kid that was asked and has not answered. */
+  /** The pending reports, by kid number. */
   readonly #asked = new Map<number, Inquiry>()
 
   /**
-   * Asks those of these kids that can tell. Settles when all have answered or died, or after `patience` milliseconds with
-   * the answers so far, because a kid may be blocked. Calls that come meanwhile get the same answers.
+   * Requests a report from each matching kid that has something to report. Settles when all have
+   * answered or died, or after `timeoutMs` with the answers so far, because a kid may be blocked.
+   * Concurrent calls share the answers.
    */
   async ask(
     parent: Parent,
@@ -53,12 +54,12 @@ export class ConnectionReports {
     return inquiries.map(({ told }) => told)
   }
 
-  /** What a kid has said so far. What it names now is added there. Undefined if nobody waits for it. */
+  /** A kid's partial report, to which new entries are added. Undefined if none is pending. */
   toldBy(kid: number): ToldConnections | undefined {
     return this.#asked.get(kid)?.told
   }
 
-  /** A kid has named them all, or is dead or about to die. */
+  /** Completes a kid's report, because the kid has finished it, or is dead or being killed. */
   onEnd(kid: number): void {
     this.#asked.get(kid)?.end.settle()
     this.#asked.delete(kid)

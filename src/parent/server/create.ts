@@ -5,7 +5,10 @@ import type { PreforkerOptions } from '../../options/registry.js'
 import { usableCores } from '../../system/processes/control-groups.js'
 import { Preforker } from './preforker.js'
 
-/** Creates a server. It opens and spawns nothing until `start`. Throws UsageError if an option is wrong. */
+/**
+ * Creates a server, which opens and spawns nothing until `start`. Throws UsageError for an invalid
+ * option.
+ */
 export function createPreforker(options: PreforkerOptions): Preforker {
   return new Preforker(parseOptions(options, usableCores()))
 }

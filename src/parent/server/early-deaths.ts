@@ -1,4 +1,4 @@
-/** Finds out why a start or a reload fails. Keeps the ends of kids that died before they were up. */
+/** Explains a failed start or reload, from the exits of kids that died before they were up. */
 
 import { KidError, reasonOf } from '../../errors.js'
 import type { Options } from '../../options/registry.js'
@@ -6,28 +6,28 @@ import { whyMark } from '../../protocol/kid-settings.js'
 import type { OutputSummary } from '../kids/kid-output.js'
 import { describeEnd, type EndedKid } from '../news/log-lines.js'
 
-/** A kid that has ended, with its output. The last lines of that may still be on their way. */
+/** A kid that has exited, with its output. The last lines may not have been read yet. */
 export interface DeadKid extends EndedKid {
   readonly output?: OutputSummary | undefined
   /** A program has forked it. Its end explains a failure only if it is blamed. */
   readonly isWorker?: boolean
 }
 
-/** Used if no kid has ended. */
+/** The placeholder if no kid has exited. */
 const noKid: DeadKid = { kid: 0, pid: undefined, end: { code: null, signal: null } }
 
 export class EarlyDeaths {
-  /** Ends from before the first kid was up. */
+  /** The exits from before the first kid was up. */
   readonly #kept: DeadKid[] = []
   #last = noKid
   #anyUp = false
   /** The worker whose crash has failed the start of its unit, and its end. */
   #blamed: number | undefined
   #culprit: DeadKid | undefined
-  /** Kids that were killed because they were not up in time. */
+  /** Kids that missed `readyTimeout`. */
   readonly #tooSlow = new Set<number>()
 
-  /** A kid has ended. Returns the ends that may be logged now; none before the first kid has been up. */
+  /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
   note(died: DeadKid, wasUp: boolean): EndedKid[] {
     if (!wasUp && !died.isWorker) this.#last = died
     if (died.kid === this.#blamed) this.#culprit = died
@@ -36,7 +36,7 @@ export class EarlyDeaths {
     return []
   }
 
-  /** A kid is up. Returns the ends that were kept, because they are not the reason of a failed start. */
+  /** A kid is up, so the start has not failed. Returns the held exits, which can now be logged. */
   onUp(): EndedKid[] {
     this.#anyUp = true
     return this.#kept.splice(0)
@@ -47,25 +47,28 @@ export class EarlyDeaths {
     this.#blamed = worker
   }
 
-  /** A kid is killed because it was not up in time. */
+  /** Records that a kid missed `readyTimeout`. */
   onTooSlow(kid: number): void {
     this.#tooSlow.add(kid)
   }
 
-  /** Whether the last kid that was not up could not even be spawned. Then its code never ran. */
+  /**
+   * Whether the last kid that failed to start could not even be spawned, so that its code never
+   * ran.
+   */
   get wasNotSpawned(): boolean {
     return this.#last.end.spawnError !== undefined
   }
 
-  /** A reload begins. What kids have printed before does not explain it. */
+  /** Discards the stored output when a reload begins, because it cannot explain that reload. */
   beginReload(): void {
     this.#last = { ...this.#last, output: undefined }
     this.#culprit = undefined
   }
 
   /**
-   * Why no kid could start. The error's `cause` has the kid's last lines; with `isOutputShown`, only
-   * those that the user has not seen in the log.
+   * The error for a failed start. Its `cause` has the kid's last lines; with `isOutputShown`, only
+   * those that have not been logged.
    */
   whyNoStart(options: Options, isOutputShown = false): KidError {
     const died = this.#culprit ?? this.#kept.find(({ isWorker }) => !isWorker) ?? noKid
@@ -77,7 +80,10 @@ export class EarlyDeaths {
     })
   }
 
-  /** Why new kids did not come up. `kid` was the one that decided. `now` says who serves. */
+  /**
+   * The error for a reload whose kids did not come up. `kid` is the one that made it fail, and
+   * `serving` describes what is serving now.
+   */
   whyNoReload(kid: number, now: string, options: Options): KidError {
     const slow = this.#tooSlow.has(kid) ? tooSlow(options) : undefined
     const isLocked = this.#last.output?.recentLines.some((text) => namesLock.test(text))
@@ -91,10 +97,13 @@ export class EarlyDeaths {
   }
 }
 
-/** What an app says that finds its database, port or file locked. */
+/** Matches an app's error about a locked database, port or file. */
 const namesLock = /(\b|_)lock(ed)?\b/i
 
-/** What to add if a module listens itself, and finds that its own server has the address. */
+/**
+ * The hint for a handler module that calls listen() itself, and gets EADDRINUSE on its own server's
+ * port.
+ */
 function hintFor(sentence: string, { serves, listen }: Options): string {
   const port = /\bEADDRINUSE\b.*:(\d+)$/.exec(sentence)?.[1]
   const isOwn = listen.some((address) => 'port' in address && `${address.port}` === port)
@@ -103,7 +112,7 @@ function hintFor(sentence: string, { serves, listen }: Options): string {
     : ''
 }
 
-/** What to say of a kid that was not up in time. */
+/** Describes a kid that missed `readyTimeout`. */
 function tooSlow({ readyTimeout, serves, waitReady }: Options): string {
   const calls = waitReady === 'on' ? "listen() and process.send('ready')" : 'listen()'
   const why =
@@ -114,12 +123,12 @@ function tooSlow({ readyTimeout, serves, waitReady }: Options): string {
 }
 
 /**
- * The system's loader says this. Kids have the same Node.js as their parent, but not its libraries, if an upgrade of the
- * system has removed them.
+ * The dynamic linker's error. Kids run the same Node.js binary as the parent, but a system upgrade
+ * may have removed its shared libraries.
  */
 const lostLibrary = /: error while loading shared libraries: ([^:]+): cannot open/
 
-/** Why a kid did not come up, in one sentence. `slow` is set if it ran into `readyTimeout`. */
+/** One sentence on why a kid did not come up. `timeoutText` is set if it missed `readyTimeout`. */
 function whyNotUp({ kid, end, output }: DeadKid, slow: string | undefined): string {
   if (end.spawnError !== undefined) {
     return `kid ${kid} could not be spawned: ${reasonOf(end.spawnError)}`
@@ -136,7 +145,7 @@ function whyNotUp({ kid, end, output }: DeadKid, slow: string | undefined): stri
   if (library !== undefined) {
     return `${library}, which this Node.js needs, has been removed: restart the server`
   }
-  // Whatever a kid has printed, a signal from outside is the reason.
+  // If the kid got SIGKILL from outside, that is the cause, whatever it printed.
   const wasKilled = end.signal === 'SIGKILL' && kind !== 'reported'
   return wasKilled ? `${ended}; it last printed: ${message}` : message
 }

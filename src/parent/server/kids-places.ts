@@ -1,4 +1,6 @@
-/** Checks places that a privileged parent uses: could its kids, which run as another user, put other files there? */
+/**
+ * Checks that kids running as another user cannot replace the files that a privileged parent uses.
+ */
 
 import { lstatSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -10,14 +12,14 @@ import { type Identity, identityOf } from '../../system/processes/identity.js'
 const sticky = 0o1000
 
 /**
- * Returns a directory through which this user could replace `path`, whether the file exists or not: a directory on the way
- * that the user may write to. Returns undefined if there is none, or if the path cannot be read; opening it will then say
- * why. Access lists count only as far as the group's bits show them.
+ * Finds an ancestor directory that `user` can write to, and so could use to create or replace
+ * `path`. Returns undefined if there is none, or if the path cannot be read; opening it will then
+ * report the error. ACLs count only as far as the group bits reflect them.
  */
 export function openTo(path: string, user: Identity): string | undefined {
   try {
     const written = resolve(path)
-    // Links on the way count together with the directories that contain them.
+    // Check both the real path and the path as written, whose symlinks could be replaced too.
     const real = join(realpathSync(dirname(written)), basename(written))
     return directoryOpenTo(real, user) ?? directoryOpenTo(written, user)
   } catch {
@@ -31,7 +33,7 @@ function directoryOpenTo(path: string, user: Identity): string | undefined {
   while (at !== dirname(at)) {
     at = dirname(at)
     const directory = statSync(at)
-    // In a sticky directory, only the owner may remove a file. But any user may be the first to create it.
+    // In a sticky directory only the owner can remove a file, but anyone can create it first.
     const isKept = (directory.mode & sticky) !== 0 && entry !== undefined && entry.uid !== user.uid
     if (directory.uid === user.uid || (mayWrite(directory, user) && !isKept)) return at
     entry = directory
@@ -46,17 +48,18 @@ export function mayWrite({ mode, uid, gid }: Stats, user: Identity): boolean {
 }
 
 /**
- * Refuses files that the parent would write, if its kids have fewer rights and could replace these files.
- * @throws UsageError: one sentence that names the option, the path and the directory
+ * Rejects files that the parent would write, if less privileged kids could replace them.
+ * @throws UsageError with the option, the path and the writable directory
  */
 export function refuseKidsPlaces(options: Options): void {
   const { listen, user } = options
   if (user === undefined) return
   const places = [
-    // Whoever steers the server through its socket would talk with a kid instead.
+    // For example, an admin client would connect to a kid's socket instead of the parent's.
     ...ownFilesOf(options).map(({ name, path }) => ({ what: `${name} ${path}`, path })),
     ...listen.flatMap((each) => {
-      // Without an owner, the parent does nothing to the file after bind. So a replaced file would not matter.
+      // Without an owner to set, the parent does not touch the file after bind(), so replacing it
+      // is harmless.
       if (each.kind !== 'unix' || (each.user ?? each.group) === undefined) return []
       const what = `listen ${formatListenAddress(each)}, which changes the owner of its file,`
       return [{ what, path: each.path }]

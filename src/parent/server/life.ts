@@ -1,4 +1,7 @@
-/** The life of a server: opens the listeners, starts the parent, and closes when every kid is gone. One for each preforker. */
+/**
+ * A server's lifecycle: opens the listeners, starts the parent, and closes when all kids have
+ * exited.
+ */
 
 import { statSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
@@ -30,39 +33,48 @@ import { keyOfHanded, openAll } from './open-all.js'
 import { withDoing } from './status.js'
 import { StopDelay } from './stop-delay.js'
 
-/** How often to log what a stop waits for, in milliseconds. */
+/** How often to log what a stop is waiting for. */
 const sayEvery = 5_000
 
-/** What the server is doing. */
+/** The server's state, as users see it. */
 export type Doing =
   | 'starting'
   | 'running'
-  | 'parked' // no kids, the listeners kept
-  | 'draining' // a graceful stop, or a hand-over to a new parent
+  | 'parked' // no kids, but the listeners stay open
+  | 'draining' // a graceful stop, or a handover to a new parent
   | 'quitting' // a quick stop
 
 export class Life {
-  /** Comes when the server has stopped and every kid is gone, for any reason. It is a failure if the server could not start. */
+  /**
+   * Settles when the server has stopped for any reason and all kids have exited. Rejects if it
+   * could not start.
+   */
   readonly closed = new Outcome()
-  /** Comes when the first kids are up, or when it is clear that no more will be. */
+  /** Settles when the first kids are up, or when it is clear that no more will come up. */
   readonly ready = new Outcome()
-  /** The parent, from the moment that it starts kids. It remains after the end. */
+  /** The parent, from when it starts spawning kids. It stays set after the stop. */
   parent: Parent | undefined
   readonly announcer: Announcer
   readonly delay: StopDelay
   readonly deaths = new EarlyDeaths()
-  /** What features do for this server. */
+  /** The hooks of this server's features. */
   readonly attached: Attached[] = []
   readonly #given: Options
-  /** A stop that was asked for before there was a parent is a phase too. Later the parent knows more. */
+  /**
+   * Includes a stop that was requested before the parent existed. After that, the parent's phase
+   * applies.
+   */
   #phase: 'new' | 'starting' | 'draining' | 'quitting' | 'started' | 'stopped' = 'new'
   #left: readonly KeyedListener[] = []
   #upKids = 0
-  /** The time for all first kids is over, so the server has started when one is up. */
+  /** `readyTimeout` has passed, so the server counts as started as soon as one kid is up. */
   #isOverdue = false
-  /** Why the server stops, if it was not asked to. */
+  /** The error that made the server stop, if no stop was requested. */
   #failure: PreforkdError | undefined
-  /** Processes of kids that SIGKILL did not end, by what to call them; and whether that is still so. */
+  /**
+   * Processes that survived SIGKILL, by description. Each function returns whether it is still
+   * alive.
+   */
   readonly survivors = new Map<string, () => boolean>()
   #waiting: NodeJS.Timeout | undefined
 
@@ -72,12 +84,12 @@ export class Life {
     this.delay = new StopDelay(announcer)
   }
 
-  /** The options in force. */
+  /** The options in effect. */
   get options(): Options {
     return this.parent?.options ?? this.#given
   }
 
-  /** What the server is doing. */
+  /** The server's state, as users see it. */
   get doing(): Doing {
     const { phase = this.#phase, ending } = this.parent?.state ?? {}
     if (this.#phase === 'stopped' || phase === 'quitting' || ending?.isQuick) return 'quitting'
@@ -86,10 +98,10 @@ export class Life {
     return this.#phase === 'started' ? phase : 'starting'
   }
 
-  /** The listeners that are open, each with the address that it was opened for. */
+  /** The open listeners, each with the address that it was opened for. */
   get left(): readonly KeyedListener[] {
     const { listeners = [], state } = this.parent ?? {}
-    // Programs may have opened more.
+    // Programs may have opened further listeners, which have no configured address.
     return listeners.flatMap((listener, number) => {
       const key = this.#left[number]?.key ?? formatListenAddress(listener.address)
       return state?.listeners[number]?.open === false ? [] : [{ key, listener }]
@@ -101,12 +113,15 @@ export class Life {
     return this.parent?.listeners ?? this.#left.map(({ listener }) => listener)
   }
 
-  /** How many of the first listeners a service manager has handed in. */
+  /** How many listeners, counted from the first, come from socket activation. */
   get handed(): number {
     return this.#left.filter(isHanded).length
   }
 
-  /** Looks whether the server can have these options. Logs warnings. @throws UsageError */
+  /**
+   * Validates the options against this machine and the features, and logs warnings. @throws
+   * UsageError
+   */
   check(options: Options): void {
     identityOf(options)
     for (const warning of this.attached.flatMap((each) => each.check?.(options) ?? [])) {
@@ -114,17 +129,17 @@ export class Life {
     }
   }
 
-  /** What features do before a reload or an upgrade. */
+  /** Runs the features' `prepare` hooks before a reload or an upgrade. */
   prepare(what: 'reload' | 'upgrade', options = this.options): Promise<void>[] {
     return this.attached.flatMap((each) => each.prepare?.(what, options) ?? [])
   }
 
-  /** A reload has ended, or was given up. */
+  /** Notifies the features that a reload has finished or was abandoned. */
   hasReloaded(isUp: boolean): void {
     for (const each of this.attached) each.reloaded?.(isUp)
   }
 
-  /** As `Preforker.start`. The parent reports to `on`. */
+  /** Implements `Preforker.start`. The parent reports to `on`. */
   async start(on: ParentEvents): Promise<void> {
     if (this.#phase !== 'new')
       throw new UsageError('a preforker can be started only once: create a new one')
@@ -146,7 +161,7 @@ export class Life {
         this.attached.find(({ adopt }) => adopt),
       )
       for (const each of this.attached) await each.open?.(handover)
-      // What is left now are the listeners of programs.
+      // The remaining inherited listeners were opened by programs.
       if (this.options.listen.length === 0 && handover !== undefined) {
         this.#left = handover.claimAll().sort((a, b) => Number(isHanded(b)) - Number(isHanded(a)))
       }
@@ -160,7 +175,7 @@ export class Life {
     if (hasStopped()) return
     this.#phase = 'started'
     if (this.doing === 'draining' || this.doing === 'quitting') {
-      // Its kids came up only for those who wait already. Nobody should be told that it is ready.
+      // A stop began during the start. The kids only serve the backlog, so do not report readiness.
       handover?.discard('the new parent was told to stop')
       return
     }
@@ -171,7 +186,7 @@ export class Life {
     this.announcer.emit('ready')
   }
 
-  /** As `Preforker.stop`. */
+  /** Implements `Preforker.stop`. */
   stop(graceful: boolean): Promise<void> {
     const parent = this.parent
     if (parent !== undefined) {
@@ -186,19 +201,22 @@ export class Life {
     return this.closed.promise
   }
 
-  /** The server cannot go on. Logs the reason and stops; `closed` rejects with it. Later reasons change nothing. */
+  /**
+   * Logs a fatal error and stops the server; `closed` rejects with the error. Only the first call
+   * has an effect.
+   */
   fail(reason: PreforkdError): void {
     if (this.#failure !== undefined) return
     this.#failure = reason
     this.announcer.logger.error(reason.message)
-    // Later, not within the step that found the reason.
+    // Defer the stop until the current step has finished.
     setImmediate(() => {
       this.delay.end()
       this.stop(true)
     })
   }
 
-  /** A kid is up. */
+  /** Counts a kid that has come up, and settles `ready` once there are enough. */
   onUp(kid: number): void {
     const record = this.parent?.state.kids.get(kid)
     // A unit comes up as a whole, its workers first, and is all that the pool has.
@@ -208,15 +226,15 @@ export class Life {
     if (isComplete || this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
   }
 
-  /** Every kid is gone, and the parent has ended. */
+  /** Finishes the stop after all kids have exited and the parent's loop has ended. */
   async onStopped(): Promise<void> {
     clearInterval(this.#waiting)
     this.delay.end()
     const parent = this.parent
-    // Not even the output of dead kids is still to come.
+    // Wait for the remaining output of dead kids.
     await parent?.actions.lastWords
     const noneStarted = parent?.state.pool.everUp === false && parent.state.ending.gaveUp
-    // A kid may have said why, by its exit code. Then that is the reason, even if the others have died too.
+    // A failure that a kid reported by its exit code takes precedence, even if the others died too.
     if (noneStarted && this.#failure === undefined) {
       const { log, logger } = this.announcer
       const isOutputShown =
@@ -229,7 +247,7 @@ export class Life {
     await this.#close(this.#failure ?? this.#whyNotClean())
   }
 
-  /** The error of a server that leaves processes behind. */
+  /** The error for a stop that leaves processes behind, if it does. */
   #whyNotClean(): SystemError | undefined {
     const left = [...this.survivors].filter(([, lives]) => lives()).map(([name]) => name)
     if (left.length === 0) return undefined
@@ -248,9 +266,9 @@ export class Life {
     if (this.options.startKids === 0) this.ready.settle()
     if (this.#phase !== 'starting') this.#stopParent(parent, this.#phase === 'draining')
     await pTimeout(this.ready.promise, {
-      // A program has no readyTimeout by default, but the old parent of an upgrade may give it one.
+      // An app has no readyTimeout by default, but in an upgrade the old parent may impose one.
       milliseconds: (handover === undefined ? parent.state.settings : this.options).readyTimeout,
-      // If some kids are up, the server has started. If none is, the parent is about to say why.
+      // If some kids are up, the server has started. If none is, wait for the parent to report why.
       fallback: () => {
         this.#isOverdue = true
         return this.#upKids > 0 ? undefined : this.ready.promise
@@ -290,7 +308,7 @@ export class Life {
     this.sayWaiting()
   }
 
-  /** From now on, logs every 5 s what the end of the server waits for. */
+  /** Starts logging every 5 s what the stop is waiting for. */
   sayWaiting(): void {
     this.#waiting ??= setInterval(() => {
       const state = this.parent?.state
@@ -300,14 +318,14 @@ export class Life {
     }, sayEvery).unref()
   }
 
-  /** Closes what features have opened, then the log: they may still have something to say there. */
+  /** Closes the features' resources first and the log last, because features may still log. */
   async closeParts(): Promise<void> {
     await Promise.all(this.attached.map((each) => each.close?.()))
     await this.announcer.log.close()
   }
 
   async #close(error?: Error): Promise<void> {
-    // If there is a parent, it has closed them.
+    // If there is a parent, it has already closed the listeners.
     if (this.parent === undefined) for (const listener of this.listeners) closeListener(listener)
     const begun = this.#phase === 'started'
     this.#phase = 'stopped'
@@ -320,15 +338,18 @@ export class Life {
   }
 }
 
-/** Whether a service manager has handed the listener in. */
+/** Whether a listener comes from socket activation. */
 function isHanded({ key }: KeyedListener): boolean {
   return key === keyOfHanded
 }
 
-/** An address that only programs of this machine reach, by TCP. */
+/** Matches a loopback TCP address. */
 const ofThisMachine = /^(127\.|\[::1\]:|localhost:)/
 
-/** A proxy that runs as another user can connect to a Unix socket only if that may write to its file. */
+/**
+ * A hint if other users, such as a reverse proxy, cannot connect to a Unix socket for lack of write
+ * permission.
+ */
 function closedSocketHint(address: SocketAddress): string | undefined {
   if (address.kind !== 'unix' || address.path.startsWith('\0')) return undefined
   const { mode, user, group } = address

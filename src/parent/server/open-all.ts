@@ -1,4 +1,7 @@
-/** Opens a server's listeners: new sockets, those of other programs, and those of an earlier parent. Used once, at the start. */
+/**
+ * Opens a server's listeners at startup: new sockets, activated sockets, and those inherited from
+ * an old parent.
+ */
 
 import { UsageError } from '../../errors.js'
 import {
@@ -13,13 +16,13 @@ import { openListener } from '../../system/sockets/new-listener.js'
 import { type Open, openEach } from '../../system/sockets/open-listeners.js'
 import type { Adopted, Attached, HandedAddress, Handover, KeyedListener } from '../loop/attached.js'
 
-/** All sockets that were handed in. Their listeners have this key. */
+/** The address that stands for all activated sockets. It is also the key of their listeners. */
 const handedIn: HandedAddress = { kind: 'handed', name: 'systemd', wanted: 'all' }
 export const keyOfHanded = formatListenAddress(handedIn)
 
 /**
- * Returns all listeners, in the order of the option. If it throws ListenError or UsageError, everything that was opened
- * here is closed, and handed-in sockets are unchanged.
+ * Opens all listeners, in the order of the `listen` option. If it throws ListenError or UsageError,
+ * everything opened here is closed again, and activated sockets are left unchanged.
  */
 export async function openAll(
   options: Options,
@@ -27,18 +30,20 @@ export async function openAll(
   adopting?: Attached,
 ): Promise<KeyedListener[]> {
   if (!hasClients(options)) return []
-  // A program that listens itself also gets what was handed in.
+  // A program that calls listen() itself also gets the activated sockets.
   const given = options.listen.length === 0 && adopting?.areHanded ? [handedIn] : options.listen
   const listen = given.map((address) => forKidsOf(options, address))
   const handed = listen.filter(isHandedIn)
   const groups: (readonly ListenAddress[])[] = listen
     .filter((address) => !isHandedIn(address))
     .map((address) => [address])
-  // Take handed-in sockets together: no descriptor may be used twice, and one address may stand for several.
+  // Adopt activated sockets as one group: no fd may be used twice, and one address may match
+  // several.
   if (handed.length > 0) groups.push(handed)
   const wanted = groups.map((addresses) => {
     const key = addresses.map(formatListenAddress).join(' ')
-    // Which sockets these stand for, only the parent before knew. `0` is any port of this machine.
+    // Only the old parent knows which sockets these keys stand for. `0` is an ephemeral loopback
+    // port.
     const isUnknown = addresses === handed || key === '0'
     return { key, addresses, listeners: (isUnknown && handover?.claim(key)) || [] }
   })
@@ -84,15 +89,16 @@ function adopt(addresses: readonly HandedAddress[], by: Attached | undefined): A
 }
 
 /**
- * A kid in another language may know one listener only, and a server that accepts by itself finds one descriptor under a
- * name. They would leave clients of a second listener waiting. So a port alone is only 127.0.0.1 for them.
+ * Limits a bare port to 127.0.0.1 for `kid` and `server`. A kid in another language may support
+ * only one listener, and a server looks up one fd per name, so clients of a second listener would
+ * never be served.
  */
 function forKidsOf({ serves }: Options, address: ListenAddress): ListenAddress {
   const knowsOne = serves.kind === 'kid' || serves.kind === 'server'
   return knowsOne && address.kind === 'loopback' ? { ...address, ipv4Only: true } : address
 }
 
-/** An upgrade may begin or end to encrypt at an address. Its listener is the same. */
+/** An upgrade may turn TLS on or off for an address while keeping its listener. */
 function heedTls(listener: Listener, address: ListenAddress | undefined): void {
   if (address?.tls) listener.address.tls = true
   else delete listener.address.tls

@@ -1,4 +1,4 @@
-/** The preforker: starts, reloads, stops a server and reports on it. Programs that embed preforkd have one for each server. */
+/** Preforker, the public API for starting, reloading, stopping and inspecting a server. */
 
 import { EventEmitter, once } from 'node:events'
 import type { Duplex } from 'node:stream'
@@ -24,54 +24,60 @@ import type { ReloadMode } from './reload-mode.js'
 import { Reloads, type RollbackResult } from './reloads.js'
 import { readStatus, type ServerStatus } from './status.js'
 
-/** What a service does for its server. */
+/** The operations that a service (`preforkd/service`) provides for its server. */
 export interface ServerService {
   reload(mode?: ReloadMode): Promise<void>
   rollback(): Promise<RollbackResult>
   stop(how: { graceful: boolean }): Promise<void>
   upgrade(): Promise<void>
-  /** Where an option comes from; empty if nobody knows. */
+  /** The source of an option, such as a flag or a file; empty if unknown. */
   originOf(name: string): string
-  /** The files that the options come from. */
+  /** The configuration files that the options come from. */
   files(): readonly string[]
 }
 
-/** What a feature does for a new server. */
+/** Creates a feature's hooks for a new server; undefined if the feature is not used. */
 export type Attach = (server: Preforker) => Attached | undefined
 
 const attaching: Attach[] = []
 
-/** Has this called for each server that is created from now on, before it starts. Features call it when they are loaded. */
+/**
+ * Registers a function that is called for each new server before it starts. Features call this when
+ * they are loaded.
+ */
 export function attachToServers(attach: Attach): void {
   attaching.push(attach)
 }
 
 /**
- * A server: a parent with its listeners and its kids. It emits the events of `PreforkerEvents`. It handles no signals: the
- * program that uses it does, or `preforkd/service`.
+ * A server: a parent with its listeners and kids. It emits the events of `PreforkerEvents`. It
+ * installs no signal handlers; that is left to the embedding program or to `preforkd/service`.
  */
 export class Preforker extends EventEmitter<PreforkerEvents> {
   /**
-   * Settles when the server has stopped and every kid has ended, for whatever reason. Rejects if the server could not start,
-   * or had to leave a kid that cannot be killed.
+   * Settles when the server has stopped for any reason and all kids have exited. Rejects if the
+   * server could not start, or had to leave behind a kid that cannot be killed.
    */
   readonly closed: Promise<void>
   /** The service that runs this server, if there is one. @internal */
   service: ServerService | undefined
-  /** What the latest generation asked for in vain. Whoever has reloaded must learn of it. @internal */
+  /**
+   * Warnings about options that the latest reload could not apply, for the caller of that reload.
+   * @internal
+   */
   unapplied: { readonly generation: number; readonly warnings: readonly string[] } | undefined
-  /** For a service. @internal */
+  /** The reload controller, for a service. @internal */
   readonly reloads: Reloads
-  /** For features. @internal */
+  /** The server's lifecycle, for features. @internal */
   readonly life: Life
-  /** For features: writes lines and emits events. @internal */
+  /** Writes log lines and emits events, for features. @internal */
   readonly announcer: Announcer
   readonly #reports = new ConnectionReports()
 
-  /** Use `createPreforker`. */
+  /** Use `createPreforker` instead of this constructor. */
   constructor(options: Options) {
     super()
-    // Before anything is written to these places.
+    // Check this before any file is written.
     refuseKidsPlaces(options)
     this.announcer = new Announcer(this, options)
     this.life = new Life(options, this.announcer)
@@ -88,7 +94,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     }
   }
 
-  /** The options in force, with all defaults filled in. Frozen. */
+  /** The options in effect, with all defaults filled in. The object is frozen. */
   get options(): Options {
     return this.life.options
   }
@@ -98,15 +104,18 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     return this.addresses[0]
   }
 
-  /** The addresses of all listeners, in the order of the option `listen`. For port 0 it has the port that the system chose. */
+  /**
+   * The addresses of all listeners, in the order of the `listen` option. Port 0 is replaced by the
+   * actual port.
+   */
   get addresses(): SocketAddress[] {
     return this.life.listeners.map(({ address }) => address)
   }
 
   /**
-   * The first listener as a URL: `http://127.0.0.1:8000` if the kids speak HTTP, `tcp://...` or `scgi://...` if not, or
-   * `unix:/path`. With TLS it is `https://...` or `tls://...`. If it listens on all addresses, the host is `localhost`.
-   * Empty before `start`.
+   * The first listener as a URL: `http://127.0.0.1:8000` for HTTP, otherwise `tcp://...`,
+   * `scgi://...` or `unix:/path`. With TLS it is `https://...` or `tls://...`. For a wildcard
+   * address, the host is `localhost`. Empty before `start`.
    */
   get url(): string {
     const { address, options } = this
@@ -120,32 +129,34 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   }
 
   /**
-   * Opens the listeners and spawns the first kids. Settles when all of them are up, or after `readyTimeout` if at least one
-   * is. Rejects with ListenError, with KidError if no kid came up, or with SystemError. Then nothing is left running or on
-   * disk.
+   * Opens the listeners and spawns the first kids. Resolves when all of them are up, or after
+   * `readyTimeout` if at least one is. Rejects with ListenError, with SystemError, or with KidError
+   * if no kid came up; no process or file is then left behind.
    */
   start(): Promise<void> {
     return this.life.start(reactionsOf(this.life, this.reloads, this.#reports))
   }
 
   /**
-   * Stops the server. By default the stop is graceful: connections that wait are served and those that were begun are
-   * finished, within `stopTimeout`. Before that, the server goes on for `stopDelay`, if that is set. With `{ graceful: false }` the server drops all connections at once; this also ends a
-   * graceful stop that is under way. Settles when `closed` does.
+   * Stops the server. By default the stop is graceful: after `stopDelay`, if that is set, waiting
+   * connections are served and active ones are finished, within `stopTimeout`. With `{ graceful:
+   * false }` all connections are dropped immediately, which also cuts short a graceful stop in
+   * progress. Settles like `closed`.
    */
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
     const closed = this.life.stop(graceful)
-    // The server may go on for stopDelay.
+    // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')
     return closed
   }
 
   /**
-   * Replaces all kids by new ones, under the same options or under `options`. Each time a new kid is up, an old one leaves.
-   * Settles when the last old kid was told to leave. Rejects with KidError if the new kids do not come up, or fail on real
-   * traffic (see `mode`): then the old kids go on.
-   * Rejects with UsageError if an option is wrong, or if `name` or `listen` differ. If reloads are asked for while one
-   * is under way, one more follows it.
+   * Replaces all kids, with the same options or with `options`. Each new kid that comes up lets an
+   * old one drain. Resolves when the last old kid has started draining.
+   *
+   * Rejects with KidError if the new kids do not come up or fail on real traffic (see `mode`); the
+   * old kids then keep serving. Rejects with UsageError if an option is invalid, or if `name` or
+   * `listen` has changed. Reloads that are requested during a reload are coalesced into one more.
    */
   async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
     const next = options === undefined ? undefined : parseOptions(options, usableCores())
@@ -153,82 +164,85 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   }
 
   /**
-   * Completes the reload whose canary is running, without waiting for its time. Settles as that
-   * reload does. Rejects with UsageError if there is no canary.
+   * Promotes the running canary, so that its reload continues without waiting for the full
+   * duration. Settles like that reload. Rejects with UsageError if there is no canary.
    */
   promote(): Promise<void> {
     return this.reloads.promote()
   }
 
   /**
-   * Ends a canary. If there is none, it
-   * reloads the release of the previous generation, with the options of that generation. It changes
-   * no symlink, so the next `reload` deploys what that points to. Rejects with UsageError if there
-   * is no previous release, or if its directory is gone or is the same; otherwise as `reload`.
+   * Ends the running canary or, if there is none, reloads the previous generation's release with
+   * its options. It does not change the symlink, so the next `reload` deploys the symlink's target.
+   * Rejects with UsageError if there is no previous release, or if its directory is deleted or the
+   * same as the current one. Otherwise it settles like `reload`.
    */
   rollback(): Promise<RollbackResult> {
     return this.reloads.rollback()
   }
 
   /**
-   * Adds a kid (1) or removes one (-1). This changes the size of a fixed pool, and `maxKids` of one that grows. If a reload is
-   * under way, it applies to the new kids.
+   * Adds (1) or removes (-1) a kid. This changes the size of a fixed pool, or `maxKids` of an
+   * elastic one. During a reload, it applies to the new kids.
    */
   resize(by: 1 | -1): void {
     this.reloads.changes.afterReloads(() => this.life.parent?.tell({ type: 'resize', by }))
   }
 
-  /** The log of the server, a pino logger. The program may write its own lines there. */
+  /** The server's pino logger. The embedding program may use it too. */
   get log(): Logger {
     return this.announcer.logger
   }
 
-  /** Opens `logFile` and `accessLog` again by their names, after they were renamed. */
+  /** Reopens `logFile` and `accessLog` by path, after a log rotation. */
   reopenLog(): void {
     this.announcer.log.reopen()
     for (const each of this.life.attached) each.reopen?.()
   }
 
   /**
-   * Makes all kids leave and keeps the listeners open. New connections wait in the backlog until the next `reload`. If a
-   * reload is under way, it is given up.
+   * Drains all kids, but keeps the listeners open. New connections wait in the backlog until the
+   * next `reload`. A reload in progress is abandoned.
    */
   park(): void {
     this.reloads.abandon('the server was parked in the meantime')
     this.life.parent?.tell({ type: 'park' })
   }
 
-  /** Somebody has typed Control-C, and the server is about to stop. @internal */
+  /** Handles Ctrl-C, just before the server is stopped. @internal */
   interrupt(): void {
-    // Whoever waits at a terminal has no balancer.
+    // Skip stopDelay: a server in a terminal has no load balancer to wait for.
     this.life.delay.end()
     this.life.parent?.notify('interrupt')
   }
 
-  /** Makes all kids leave, as `park`, and settles when the last has ended. @internal */
+  /** Like `park`, but settles when the last kid has exited. @internal */
   async vacate(): Promise<void> {
     const { parent } = this.life
     parent?.tell({ type: 'park' })
     while (parent !== undefined && parent.state.kids.size > 0) await once(this, 'gone')
   }
 
-  /** What the new parent of an upgrade inherits: see `handOver`. @internal */
+  /** The listeners that the new parent inherits in an upgrade: see `handOver`. @internal */
   get toHandOver(): readonly KeyedListener[] {
     return [...this.life.left, ...this.life.attached.flatMap(({ left = [] }) => left)]
   }
 
-  /** Leaves to the new parent what features have for it: see `Attached.leave`. Returns whether there is a feature that does. @internal */
+  /**
+   * Sends the features' state to the new parent: see `Attached.sendToNewParent`. Returns whether
+   * any feature has some. @internal
+   */
   leave(heir: Duplex, ready: () => Promise<void>): boolean {
     const leaving = this.life.attached.map((each) => each.leave?.(heir, ready))
     return leaving.some((each) => each !== undefined)
   }
 
-  /** What features say of one kid, for `--check`. @internal */
+  /** The features' advice about one kid, for `--check`. @internal */
   adviceFor(pid: number, options: Options): string {
     return this.life.attached.map((each) => each.advise?.(pid, options) ?? '').join('')
   }
 
-  /** What a feature does for this server; undefined if it does nothing. @internal */
+  /** Finds a feature's hooks by class; undefined if the feature is not attached. @internal */
   part<Part>(type: abstract new (...given: never[]) => Part): Part | undefined {
     return this.life.attached.find((each) => each instanceof type) as Part | undefined
   }
@@ -238,14 +252,14 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     return this.life.listeners
   }
 
-  /** The parent, once there is one. For the admin interface. @internal */
+  /** The parent, once it exists. For the admin interface. @internal */
   get parent(): Parent | undefined {
     return this.life.parent
   }
 
-  /** What the server is doing. @internal */
+  /** The server's state, as users see it. @internal */
   get doing(): Doing {
-    // A reload that is under way ends this.
+    // A pending reload unparks the server.
     const isWoken = this.life.doing === 'parked' && this.reloads.changes.isAsked('reload')
     return isWoken ? 'running' : this.life.doing
   }
@@ -255,12 +269,18 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     return this.doing === 'draining' || this.doing === 'quitting'
   }
 
-  /** Only tries the program, beside a server that may have its places. Call this before `start`. @internal */
+  /**
+   * Enables trial mode, in which a running server may be using the same addresses and files. Call
+   * this before `start`. @internal
+   */
   onlyTry(): void {
     for (const each of this.life.attached) each.onlyTry?.()
   }
 
-  /** Leaves the listeners to a new parent that has inherited them and is up. Finishes what it has and stops. @internal */
+  /**
+   * Leaves the listeners to a new parent that is up, then finishes the open connections and stops.
+   * @internal
+   */
   handOver(): Promise<void> {
     this.log.info('hands over: draining open connections')
     for (const each of this.life.attached) each.handOver?.()
@@ -269,7 +289,7 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     return this.closed
   }
 
-  /** The kids, the listeners and the counters, as they are now. */
+  /** A snapshot of the kids, the listeners and the counters. */
   status(): ServerStatus {
     const { parent, listeners } = this.life
     const lost = this.life.attached.reduce((sum, { dropped = 0 }) => sum + dropped, 0)
@@ -277,8 +297,8 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
   }
 
   /**
-   * Asks the kids what their detached connections are doing (see `kid.detach`). Settles when all kids have answered, or
-   * after `acceptTimeout` with the answers that have come. Each kid names at most 512 connections.
+   * Lists the kids' detached connections (see `kid.detach`). Resolves when all kids have answered,
+   * or after `acceptTimeout` with the answers so far. Each kid lists at most 512 connections.
    */
   async detached(): Promise<readonly DetachedStatus[]> {
     const { parent } = this.life
@@ -288,7 +308,10 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     return told.flatMap(({ detached }) => detached)
   }
 
-  /** What a kid says of its connections; nothing if it says nothing within `patience` ms. For the admin interface. @internal */
+  /**
+   * A kid's report on its connections; empty if it does not answer within `timeoutMs`. For the
+   * admin interface. @internal
+   */
   async connectionsOf(kid: number, patience: number): Promise<ToldConnections | undefined> {
     const { parent } = this.life
     const told =
@@ -296,7 +319,9 @@ export class Preforker extends EventEmitter<PreforkerEvents> {
     return told?.[0]
   }
 
-  /** Stops gracefully at the end of a block that has `await using server = createPreforker(options)`. */
+  /**
+   * Stops gracefully at the end of a block with `await using server = createPreforker(options)`.
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop().catch(() => {})
   }

@@ -1,4 +1,4 @@
-/** What the server does about all that the parent reports. */
+/** Turns the parent's notifications into public events, log lines and lifecycle changes. */
 
 import type { ToldEffect } from '../../core/events.js'
 import { formatListenAddress } from '../../options/listen-address.js'
@@ -22,21 +22,24 @@ import type { Life } from './life.js'
 import type { Reloads } from './reloads.js'
 import { orDoing, recordOf } from './status.js'
 
-/** The parts of the server that act on news. */
+/** The server components that react to notifications. */
 interface Parts {
   readonly life: Life
   readonly reloads: Reloads
   readonly reports: ConnectionReports
-  /** These connections have a log line only together. */
+  /** These connections are logged only as totals. */
   readonly shed: Tally
   readonly cut: Tally
 }
 
-/** What comes of one kind of news, in this order. */
+/** The reaction to one type of notification. The members are applied in this order. */
 interface Reaction<News> {
-  /** The name of its public event, which tells the same; or the whole event, or what makes it. */
+  /**
+   * The public event: its name if the payload is the same, or else the whole event or a function
+   * that builds it.
+   */
   event?: PublicEvent[0] | PublicEvent | ((news: News, life: Life) => PublicEvent)
-  /** Its line in the log. What happens for each connection has none. */
+  /** The log line. Per-connection notifications have none. */
   log?(news: News, life: Life): LogLine | undefined
   act?(news: News, parts: Parts): void
 }
@@ -103,7 +106,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   },
   lost: {
     event: 'lost',
-    // The last kid's death ends the stop in the same step.
+    // The last kid's death completes the stop in the same step, so check for `stopped` too.
     log: (lost, { parent }) =>
       lossLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
   },
@@ -143,7 +146,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
       `all ${kids} kids of maxKids are there, and connections wait`,
     ],
   },
-  // These are all first kids that there will be, so nobody waits for more.
+  // No more initial kids will be spawned, so stop waiting for them.
   memoryShort: { act: (_, { life }) => life.ready.settle() },
   resized: {
     log: ({ maxKids }) => ['info', { maxKids }, `resized: at most ${maxKids} kids from now on`],
@@ -172,7 +175,7 @@ const reactions: { readonly [Type in ToldEffect['type']]: Reaction<NewsOf<Type>>
   },
 }
 
-/** Makes the functions that a parent calls. */
+/** Creates the callbacks that the parent reports to. */
 export function reactionsOf(
   life: Life,
   reloads: Reloads,
@@ -186,11 +189,13 @@ export function reactionsOf(
     announcer.write(['info', { cut }, `limits have ended ${connections(cut)}`]),
   )
   const parts = { life, reloads, reports, shed, cut }
-  // There is news for each connection, and most features hear none.
+  // Collect the hooks once: there is a notification for each connection, and most features ignore
+  // them.
   const hearing = attached.flatMap((each) => each.hear?.bind(each) ?? [])
   return {
     news: (effect) => {
-      // If the handler has said nothing of its connections, what the kid was doing says what was lost.
+      // If the handler has not labeled its connections, use the kid's activity to describe what was
+      // lost.
       const news =
         effect.type === 'lost'
           ? { ...effect, label: orDoing(life.parent, effect.kid, effect.label) }

@@ -1,4 +1,4 @@
-/** Decides how one reload proves its release: by the options, or by what its caller asks for. */
+/** Decides how a reload tests its release, from the options and the caller's overrides. */
 
 import type { Check } from '../../core/events.js'
 import type { State } from '../../core/scoreboard.js'
@@ -8,7 +8,7 @@ import { hasClients } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import { whyNoCanary } from '../../options/rows/deploys.js'
 
-/** How one reload proves its release. It overrides the options `reloadCheck` and `canary`. */
+/** How one reload tests its release. Overrides the options `reloadCheck` and `canary`. */
 export interface ReloadMode {
   /** Deploys without the check on real traffic, and without a canary. */
   readonly force?: boolean | undefined
@@ -17,8 +17,8 @@ export interface ReloadMode {
 }
 
 /**
- * Checks what a caller has asked for, as far as that is possible before the options are read. So a
- * typo does not end a canary that runs. @throws UsageError
+ * Validates a reload mode as far as possible before the options are read, so that a typo does not
+ * end a running canary. @throws UsageError
  */
 export function validateReloadMode(mode: ReloadMode): void {
   const { force = false, canary = 'off', ...others } = mode
@@ -31,7 +31,9 @@ export function validateReloadMode(mode: ReloadMode): void {
   )
 }
 
-/** The check of a reload; undefined for none. @throws UsageError if a canary is not possible */
+/**
+ * The canary check for a reload; undefined for none. @throws UsageError if a canary is not possible
+ */
 export function checkOf(options: Options, mode: ReloadMode, state: State): Check | undefined {
   if (mode.force) return undefined
   const requested = durationOrOff.read(mode.canary ?? 'off', 'canary')

@@ -1,4 +1,7 @@
-/** Reloads of a server: checks the options, begins, and reports the result. One for each preforker. */
+/**
+ * Runs a server's reloads and rollbacks: validates the options, starts the reload, and reports the
+ * result.
+ */
 
 import type { Check } from '../../core/events.js'
 import { keepsZero } from '../../core/pool/pool.js'
@@ -17,52 +20,61 @@ import { refuseKidsPlaces } from './kids-places.js'
 import type { Life } from './life.js'
 import { checkOf, type ReloadMode, validateReloadMode } from './reload-mode.js'
 
-/** A reload has no result, because somebody has ended its canary. The log has said so. */
+/**
+ * The reload ended without a result, because its canary was aborted. This has already been logged.
+ */
 export class CanaryAbortedError extends UsageError {}
 
-/** What a rollback has done. */
+/** The result of a rollback. */
 export interface RollbackResult {
-  /** The directory of the release that serves now. */
+  /** The directory of the release that is serving now. */
   readonly release: string
-  /** The same in a sentence, which also warns if the symlink points to another release. */
+  /** A message for the user, which also warns if the symlink points to another release. */
   readonly message: string
 }
 
 export class Reloads {
-  /** The queue of all reloads, and of the upgrades that a service makes. */
+  /** The queue of all reloads, and of a service's upgrades. */
   readonly changes = new Changes(() => this.#life.parent?.tell({ type: 'hurry' }))
   readonly #life: Life
-  /** Of the kids that are being replaced, or were last. */
+  /** The result of the current or last reload. */
   #result = new Outcome()
-  /** The signal of their turn. */
+  /** The abort signal of that reload. */
   #signal = new AbortController().signal
-  /** The last kid that has died of the release under test. */
+  /** The last kid of the release under test that has died. */
   #deadCanary: DeadKid | undefined
 
   constructor(life: Life) {
     this.#life = life
   }
 
-  /** As `Preforker.reload`. Throws UsageError at once if a reload cannot change an option. */
+  /**
+   * Implements `Preforker.reload`. Throws UsageError synchronously for an option that a reload
+   * cannot change.
+   */
   ask(options: Options | undefined, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
     const parent = options === undefined ? this.#runningParent() : this.#check(options)
     return this.changes.ask('reload', async (signal) => {
-      // Read only now, because a reload before this one may have changed them. Always a new
-      // object: what is read from files for these options must not replace what old kids have.
+      // Read the options only now, because an earlier reload may have changed them. Always copy
+      // them: data that is loaded from files for these options must not replace that of the old
+      // kids.
       if (options === undefined) await this.make(Object.freeze({ ...parent.options }), signal, mode)
       else
         await this.#begin(parent, pinRelease(options), signal, checkOf(options, mode, parent.state))
     })
   }
 
-  /** Reloads now, in the turn that `signal` belongs to: for options that are read only then. Settles and throws as `ask`. */
+  /**
+   * Reloads immediately, within the queued change that owns `signal`, for options that are only
+   * read at that point. Settles and throws like `request`.
+   */
   make(options: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
     const parent = this.#check(options)
     return this.#begin(parent, pinRelease(options), signal, checkOf(options, mode, parent.state))
   }
 
-  /** As `Preforker.promote`. */
+  /** Implements `Preforker.promote`. */
   async promote(): Promise<void> {
     const { parent } = this.#life
     if (parent?.state.generations.canary === undefined) {
@@ -73,7 +85,7 @@ export class Reloads {
     await result.promise
   }
 
-  /** Drains a canary that runs beside the old kids. Returns false if there is none. */
+  /** Aborts a side-by-side canary. Returns false if there is none. */
   abortCanary(why: string): boolean {
     const { parent } = this.#life
     if (!parent?.state.generations.canary?.isBeside) return false
@@ -81,7 +93,7 @@ export class Reloads {
     return true
   }
 
-  /** As `Preforker.rollback`. */
+  /** Implements `Preforker.rollback`. */
   async rollback(): Promise<RollbackResult> {
     const parent = this.#runningParent()
     const { releases, state } = parent
@@ -89,7 +101,8 @@ export class Reloads {
       parent.rejectRelease(state.generations.last)
       return describeRollback(releases.of(state.generations.current), 'ended the canary, and kept')
     }
-    // Chosen now: if a reload under way fails meanwhile, nobody wants to go back two releases.
+    // Choose the target now: if a running reload fails meanwhile, the rollback must not go back two
+    // releases.
     const release = releases.rollbackTarget(state.generations.current)
     await this.changes.ask('rollback', async (signal) => {
       const { current, reload } = state.generations
@@ -102,38 +115,41 @@ export class Reloads {
     return result
   }
 
-  /** Reloads an earlier release as it was, in the turn that `signal` belongs to. */
+  /** Reloads an earlier release unchanged, within the queued change that owns `signal`. */
   async restore(release: Release, signal: AbortSignal): Promise<void> {
     checkRestorable(release)
     await this.#begin(this.#runningParent(), release, signal)
   }
 
-  /** The new options could not be read, or are wrong. */
+  /** Reports a reload whose options are unreadable or invalid. */
   refuse(reason: string): void {
     this.#life.announcer.logger.error(`no reload: ${reason}`)
     this.#life.announcer.emit('reloadFailed', { reason })
   }
 
-  /** The new kids have taken over. */
+  /** Completes a reload whose new kids have taken over. */
   onReloaded(generation: number): void {
     this.#life.announcer.logger.info(`reloaded: generation ${generation} is serving`)
     this.#life.hasReloaded(true)
     this.#result.settle()
   }
 
-  /** New kids did not come up; `kid` was the one that decided. Logs the reason once their last lines were read. */
+  /**
+   * Fails a reload because `kid` did not come up. The reason is logged once the kids' last output
+   * has been read.
+   */
   async onFailed(kid: number): Promise<void> {
     const { parent, options } = this.#life
     const result = this.#result
     this.#life.hasReloaded(false)
     const now = whoServes(parent)
-    // A lack of descriptors or memory says nothing about the code, and must not freeze the pool.
+    // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
     if (!this.#life.deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last)
     await parent?.actions.lastWords
     this.#fail(result, this.#life.deaths.whyNoReload(kid, now, options))
   }
 
-  /** A kid has ended. Call this while it still has its record. */
+  /** Remembers a crashed canary kid. Call this while the kid's record still exists. */
   onKidEnded(dead: DeadKid): void {
     const { kids, generations } = this.#life.parent?.state ?? {}
     const kid = kids?.get(dead.kid)
@@ -142,7 +158,9 @@ export class Reloads {
     }
   }
 
-  /** The new release has failed on real traffic. Reports the evidence, and goes back if it must. */
+  /**
+   * Handles a release that failed on real traffic: reports the evidence, and rolls back if needed.
+   */
   async onCanaryFailed(news: NewsOf<'canaryFailed'>): Promise<void> {
     const parent = this.#life.parent as Parent
     const result = this.#result
@@ -153,7 +171,7 @@ export class Reloads {
     )
     const livingOutput = living && parent.actions.processOf(living.number)?.output
     const output = news.failure === 'crashes' ? dead?.output : (livingOutput ?? dead?.output)
-    // Unless the canary ran beside the old kids, the new options stay in force for now.
+    // Unless the canary ran side by side, the new options stay in effect for now.
     this.#life.hasReloaded(!news.isBeside)
     parent.rejectRelease(news.generation)
     await parent.actions.lastWords
@@ -162,7 +180,9 @@ export class Reloads {
     this.#fail(result, new KidError(`reload failed: ${evidence}; ${now}`))
   }
 
-  /** Goes back from a release that has failed after its old kids left. Says what serves now. */
+  /**
+   * Rolls back a release that failed after the old kids were drained. Returns what is serving now.
+   */
   async #undoSwitch(parent: Parent, signal: AbortSignal): Promise<string> {
     const { current, reload } = parent.state.generations
     if (parent.options.reloadStep === 0) {
@@ -181,7 +201,7 @@ export class Reloads {
     }
   }
 
-  /** Somebody has ended the canary before its verdict. */
+  /** Handles a canary that was aborted before its verdict. */
   onCanaryAborted({ generation, why }: NewsOf<'canaryAborted'>): void {
     const { parent, announcer, doing } = this.#life
     const reason = `the canary of generation ${generation} has ended, because ${why}`
@@ -197,7 +217,7 @@ export class Reloads {
     result.settle(error)
   }
 
-  /** The reload that is under way will have no result, and waiting ones are given up. */
+  /** Rejects the running reload and all queued ones. */
   abandon(why: string): void {
     const reason = new UsageError(why)
     this.#life.hasReloaded(false)
@@ -225,7 +245,7 @@ export class Reloads {
     try {
       this.#life.check(options)
     } catch (error) {
-      // The code on disk cannot run, which is known without starting a kid.
+      // The code on disk is known to be broken, without even starting a kid.
       if (error instanceof KidError) {
         this.refuse(reasonOf(error))
         parent.rejectDirectory(pinRelease(options).directory)
@@ -244,7 +264,7 @@ export class Reloads {
     const preparing = this.#life.prepare('reload', release.options)
     if (preparing.length > 0) {
       await Promise.all(preparing)
-      // The server may have been parked or told to stop meanwhile.
+      // The server may have been parked or stopped in the meantime.
       if (signal.aborted) this.#life.hasReloaded(false)
       signal.throwIfAborted()
     }
@@ -252,13 +272,13 @@ export class Reloads {
       `reloads: starting generation ${parent.state.generations.last + 1}`,
     )
     this.#life.deaths.beginReload()
-    // The reload may be over as soon as it has begun.
+    // Set up the result first, because the reload may finish synchronously.
     const result = new Outcome()
     this.#result = result
     this.#signal = signal
     this.#deadCanary = undefined
     parent.reload(release, check)
-    // A change that was requested while the options were read must not wait for a canary.
+    // A change that was queued while the options were being read must not wait for a canary.
     if (this.changes.hasWaiting) parent.tell({ type: 'hurry' })
     this.changes.inForce()
     return result.promise
@@ -275,11 +295,11 @@ function describeRollback(release: Release, did = 'rolled back to'): RollbackRes
   return { release: directory, message: `${did} ${directory}${warning}` }
 }
 
-/** Who serves after a reload that has failed. */
+/** Describes what is serving after a failed reload. */
 function whoServes(parent: Parent | undefined): string {
   if (parent === undefined) return 'the server has stopped'
   const { kids, generations, settings } = parent.state
-  // A pool on demand may have no kids, and starts the next for a client.
+  // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
   if (isEmpty && keepsZero(settings)) {
     return 'no kid is serving, and clients are waiting: the parent retries every second'

@@ -1,4 +1,4 @@
-/** The server's status as plain data: scoreboard, listeners and counters. Made on request. */
+/** Builds the server's status as plain data: kids, listeners and counters. */
 
 import { performance } from 'node:perf_hooks'
 import { type Counters, newCounters } from '../../core/counters.js'
@@ -15,59 +15,68 @@ import type { ReleaseStatus } from '../loop/releases.js'
 import type { KidRecord } from '../news/log-lines.js'
 import { type CanaryStatus, canaryStatusOf } from './canary-status.js'
 
-/** A kid's state, as users see it: a kid that is `booked` is `busy` too. */
+/** A kid's state in the status. A `booked` kid is shown as `busy`. */
 export type ShownState = Exclude<KidState, 'booked' | 'gone'>
 
-/** One kid's row of the scoreboard. */
+/** The status of one kid. */
 export interface KidStatus {
-  /** Its number, as in the log. It is never used again. */
+  /** The kid's number, as in the log. Never reused. */
   readonly number: number
-  /** Its index in the pool, from 0. While the successor of a kid comes up, both have the same index. */
+  /** The kid's 0-based index in the pool. A kid and its starting successor share an index. */
   readonly index: number
-  /** Undefined while it is being spawned. */
+  /** Undefined while the kid is being spawned. */
   readonly pid: number | undefined
-  /** 1 for the kids of the first start; one more with each reload. */
+  /** 1 for the initial kids, and incremented by each reload. */
   readonly generation: number
-  /** What the parent may do with it now. */
+  /** The kid's current state. */
   readonly state: ShownState
-  /** Whether it is busy and has its next order already, a standing order. */
+  /** Whether the kid is busy and already has a standing order. */
   readonly booked: boolean
   /** Slots in use. */
   readonly held: number
-  /** Slots that it has; 0 until it is up. */
+  /** The total number of slots; 0 until the kid is up. */
   readonly slots: number
   /** Connections that are kept alive without a slot. */
   readonly parked: number
-  /** Requests that wait in the kid: for a slot, or in its queue while clients are giving up. */
+  /** Requests that are waiting in the kid, for a slot or in its LIFO queue. */
   readonly waiting: number
-  /** Detached connections: they live on without a slot. */
+  /** Detached connections, which stay open without a slot. */
   readonly detached: number
-  /** Connections that it has completed. */
+  /** Connections that the kid has completed. */
   readonly served: number
-  /** When it entered its state, in milliseconds since 1970. */
+  /** When the kid entered its state, as Unix time in milliseconds. */
   readonly since: number
-  /** Since when its event loop has not turned, in milliseconds since 1970. Undefined if it turns. */
+  /**
+   * Since when its event loop has been blocked, as Unix time in milliseconds. Undefined if it is
+   * not.
+   */
   readonly blockedSince: number | undefined
   /**
-   * The label of its oldest connection that has one; otherwise the requests that it is answering, by method and path. Empty if
-   * there are none.
+   * The label of its oldest labeled connection, or else the method and path of its current
+   * requests. Empty if there are none.
    */
   readonly label: string
 }
 
-/** One listener. */
+/** The status of one listener. */
 export interface ListenerStatus {
   /** The name given in `listen`, or else the address. */
   readonly name: string
   /** `host:port`, `[v6]:port` or `unix:/path`. */
   readonly address: string
-  /** Connections that wait in its backlog now. For a Unix socket their number is not known: 1 means at least one. */
+  /**
+   * Connections in the backlog now. For a Unix socket the number is unknown, and 1 means at least
+   * one.
+   */
   readonly waiting: number
-  /** How many connections may wait there. Undefined if the system does not tell, as for Unix sockets. */
+  /** The backlog limit. Undefined if the system does not report it, as for Unix sockets. */
   readonly limit: number | undefined
-  /** How many attempts to connect were dropped because the backlog was full; clients try again. Undefined as above. */
+  /**
+   * Connection attempts that were dropped because the backlog was full; clients retry them.
+   * Undefined if the system does not report it.
+   */
   readonly overflows: number | undefined
-  /** Connections that kids have accepted from it. */
+  /** Connections that kids have accepted from this listener. */
   readonly accepted: number
 }
 
@@ -75,37 +84,37 @@ export interface ListenerStatus {
 export interface StatusCounters extends Readonly<Omit<Counters, 'kills'>> {
   /** How many kids were killed, by reason. */
   readonly kills: Readonly<Record<string, number>>
-  /** Connections accepted and not done, those without a slot included. */
+  /** Open connections, including parked and detached ones. */
   readonly held: number
-  /** Log lines that were lost. */
+  /** Log lines that were dropped. */
   readonly logDropped: number
 }
 
 /** The status of a server, as plain data. */
 export interface ServerStatus {
-  /** What the server does now. `new` is before `start`. */
+  /** The server's lifecycle phase; `new` before `start`. */
   readonly phase: Phase | 'new'
-  /** The release that serves, and the one before it. Undefined before `start`. */
+  /** The serving release and the previous one. Undefined before `start`. */
   readonly release?: ReleaseStatus
-  /** The new release that a reload is trying on real traffic, if there is one. */
+  /** The new release that a reload is testing on real traffic, if any. */
   readonly canary?: CanaryStatus | undefined
   /** Every kid that is alive. */
   readonly kids: readonly KidStatus[]
   /** How many kids are in each state. */
   readonly states: Readonly<Record<ShownState, number>>
-  /** Always empty: kids are not copies of other processes any more. */
+  /** Always empty, because kids are no longer forked from a zygote. */
   readonly zygotes: readonly { readonly generation: number; readonly pid: number | undefined }[]
-  /** Every listener, in the order of the option `listen`. */
+  /** Every listener, in the order of the `listen` option. */
   readonly listeners: readonly ListenerStatus[]
-  /** What has happened since the start. Always `accepted = done + cut + skipped + held + lost`. */
+  /** Totals since the start. Invariant: `accepted = done + cut + skipped + held + lost`. */
   readonly counters: StatusCounters
-  /** For how many milliseconds, in all, connections have waited while no slot was free. */
+  /** The total milliseconds in which connections were waiting and no slot was free. */
   readonly overloadedFor: number
   /** Whether clients are giving up, so that kids serve the newest request first. */
   readonly newestFirst: boolean
 }
 
-/** Reads the status of a server, or that of one that has not started. @internal */
+/** Reads the status of a server, which need not have started. @internal */
 export function readStatus(
   parent: Parent | undefined,
   listeners: readonly Listener[],
@@ -171,7 +180,7 @@ function shownState(kid: Kid): ShownState {
   return state === 'booked' || (state === 'idle' && kid.queued > 0) ? 'busy' : state
 }
 
-/** The record of one kid for the log: its pid, its age in milliseconds, its connections, its label and what it was doing. @internal */
+/** Collects what the log shows about a kid. @internal */
 export function recordOf(parent: Parent | undefined, number: number): KidRecord {
   const kid = parent?.state.kids.get(number)
   const { pid, bornAt = performance.now() } = parent?.actions.processOf(number) ?? {}
@@ -186,17 +195,17 @@ export function recordOf(parent: Parent | undefined, number: number): KidRecord 
   }
 }
 
-/** What the handler says of its oldest connection; otherwise what the kid is doing. */
+/** The handler's label for the kid's oldest labeled connection, or else the kid's activity. */
 function labelOf(parent: Parent | undefined, { number, holds }: Kid): string {
   return orDoing(parent, number, holds.find(({ label }) => label !== '')?.label)
 }
 
-/** The label, or if there is none, what the kid is doing. */
+/** Returns `label`, or the kid's activity if the label is empty. */
 export function orDoing(parent: Parent | undefined, kid: number, label = ''): string {
   return label || (parent?.doing(kid).label ?? '')
 }
 
-/** The same connections. Those for which the handler has no label have what their kid is doing. */
+/** Fills in the kid's activity for connections that the handler has not labeled. */
 export function withDoing(
   parent: Parent | undefined,
   held: readonly HeldConnection[],
@@ -204,7 +213,7 @@ export function withDoing(
   return held.map((each) => ({ ...each, label: orDoing(parent, each.kid, each.label) }))
 }
 
-/** The descriptor of a closed listener may be another file by now. */
+/** Used for a closed listener, whose fd may already refer to another file. */
 const unknownBacklog: Backlog = { limit: undefined, overflows: undefined }
 
 const noStates = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }

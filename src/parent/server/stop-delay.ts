@@ -1,22 +1,22 @@
-/** The time between the call for a graceful stop and the stop itself, in which balancers learn of it. One for each server. */
+/** Delays a graceful stop, so that load balancers notice it and TCP handshakes can complete. */
 
 import { isConnecting, refuseNew } from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
 import type { Announcer } from '../news/announcer.js'
 
 /*
- * Clients whose handshake has begun when the server is to stop must be served: the kernel resets them if their listener closes
- * first. The handshake of a client that is 200 ms away takes 200 ms.
+ * Clients whose handshake has begun when the stop starts must be served, but the kernel resets them
+ * if the listener closes first. With a round trip of 200 ms, a handshake takes 200 ms.
  */
 
 /**
- * How long, in milliseconds, the handshakes of clients take at least that the kernel does not know of: if very many connect, it
- * keeps nothing of them (SYN cookies).
+ * Always wait this long, for handshakes that the kernel does not track (SYN cookies under heavy
+ * load).
  */
 const shortest = 50
-/** How long they may take. Some clients have gone, or are none. */
+/** Wait no longer than this, because some clients have gone or their SYN was spoofed. */
 const longest = 1_000
-/** How often to look whether all have ended. */
+/** How often to check whether all handshakes have completed. */
 const lookEvery = 20
 
 export class StopDelay {
@@ -28,14 +28,14 @@ export class StopDelay {
     this.#announcer = announcer
   }
 
-  /** Whether the server goes on, but is to stop. */
+  /** Whether the stop is being delayed. */
   get isOn(): boolean {
     return this.#timer !== undefined
   }
 
   /**
-   * Calls `stop` after `stopDelay`, and when nobody is left who has just connected, unless that has begun already: now, if there
-   * is nothing to wait for.
+   * Calls `stop` after `stopDelay` and after the pending handshakes, or immediately if there is
+   * nothing to wait for. Does nothing if the delay is already running.
    */
   begin(parent: Parent, stop: () => void): void {
     const { stopDelay } = parent.options
@@ -51,7 +51,7 @@ export class StopDelay {
     }
   }
 
-  /** Ignores new clients from now on. Those whose handshake has begun need a moment until they wait. */
+  /** Blocks new clients, and waits until those in mid-handshake have reached the backlog. */
   #refuseNew({ listeners, state }: Parent, stop: () => void): void {
     const isRefused = state.settings.commanded && listeners.filter(refuseNew).length > 0
     const latest = performance.now() + longest
@@ -64,7 +64,7 @@ export class StopDelay {
     else stop()
   }
 
-  /** Ends the delay, or prevents it. */
+  /** Ends the delay, or prevents it from starting. */
   end(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined

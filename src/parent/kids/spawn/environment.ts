@@ -1,4 +1,4 @@
-/** Makes the environment of a kid: a part of the parent's, and the variables of the protocol. Used at each spawn. */
+/** Builds a kid's environment: a filtered copy of the parent's, plus the protocol variables. */
 
 import { linkedDirectory } from '../../../directory.js'
 import { isOwn } from '../../../options/serves.js'
@@ -12,18 +12,18 @@ import { kidsDirectory, type Release } from './release.js'
 import { namesDescriptors } from './server-command.js'
 import type { WantedKid } from './wanted-kid.js'
 
-/** Variables that a configuration file has set in `process.env`, in any of its versions. */
+/** Variables that any version of the configuration file has set in `process.env`. */
 const configured = new Set<string>()
 
 /**
- * From now on kids get these variables as they were when their generation began. They belong to a
- * release, so those of a rejected release must not reach the kids of the one that serves.
+ * Pins these variables: kids get the values from when their generation began. The values belong to
+ * a release, so those of a rejected release must not reach the kids of the serving one.
  */
 export function pinVariables(names: Iterable<string>): void {
   for (const name of names) configured.add(name)
 }
 
-/** The parent's environment as it is now, except for the pinned variables. */
+/** The parent's current environment, with the release's values for the pinned variables. */
 function parentEnvironment(release: Release): NodeJS.ProcessEnv {
   const env = { ...process.env }
   for (const name of configured) {
@@ -34,7 +34,10 @@ function parentEnvironment(release: Release): NodeJS.ProcessEnv {
   return env
 }
 
-/** Returns the whole environment. `identity` is the user of the kid; undefined if it is the parent's. */
+/**
+ * Builds a kid's complete environment. `identity` is the kid's user; undefined if it is the
+ * parent's.
+ */
 export function environmentOf(
   wanted: WantedKid,
   parts: readonly KidPart[],
@@ -45,7 +48,7 @@ export function environmentOf(
   const env: NodeJS.ProcessEnv = { ...inheritedOf(parentEnvironment(release), identity) }
   for (const part of parts) Object.assign(env, part.env?.(inKid))
   for (const [name, value] of Object.entries(options.env)) {
-    // An empty text removes what is there. If nothing is, the program may want the empty text.
+    // An empty string removes an inherited variable. If there is none, it is passed on as is.
     if (value === '' && name in env) delete env[name]
     else env[name] = value
   }
@@ -67,7 +70,8 @@ export function kidVariables(
   env[names.kid] = String(numbers.number)
   env[names.index] = String(numbers.index)
   env[names.generation] = String(numbers.generation)
-  // If a server gets a listener in its arguments, do not name it here too: gunicorn, for one, would open it twice.
+  // Omit LISTEN_FDS if the command already names a listener: gunicorn, for example, would open it
+  // twice.
   if (serves.kind !== 'server' || !namesDescriptors(serves.command)) {
     env[names.listenFds] = String(listeners.length)
     env[names.listenFdNames] = listeners.map(({ name }) => name.replaceAll(':', ';')).join(':')
@@ -83,27 +87,28 @@ export function kidVariables(
   return env
 }
 
-/** Variables that kids do not inherit, and why. `others`: only if they run as another user. */
+/** Variables that kids do not inherit. `others`: only if they run as another user. */
 // biome-ignore format: one row a line
 const withheld: readonly { readonly name: RegExp; readonly from: 'all' | 'others' }[] = [
-  // The parent's own sockets, from systemd, upstart and Server::Starter. Their numbers are wrong for a kid.
+  // The parent's own sockets from systemd, upstart or Server::Starter. A kid has other fd numbers.
   { name: /^LISTEN_/, from: 'all' },
   { name: /^UPSTART_FDS$/, from: 'all' },
   { name: /^SERVER_STARTER_PORT$/, from: 'all' },
-  // A kid must not speak to the service manager in the server's name.
+  // A kid must not notify the service manager on behalf of the server.
   { name: /^NOTIFY_SOCKET$/, from: 'all' },
   { name: /^WATCHDOG_/, from: 'all' },
-  // If Node.js itself forked the parent, these name a descriptor that kids do not have.
+  // If Node.js forked the parent, these refer to an IPC channel that kids do not have.
   { name: /^NODE_CHANNEL_/, from: 'all' },
   { name: /^NODE_UNIQUE_ID$/, from: 'all' },
-  // Another preforkd, whose handler has started this one.
+  // Set if this parent was itself started by a handler of another preforkd.
   { name: new RegExp(`^${kidSettingsName}$`), from: 'all' },
-  // Code that root loads into its own programs, often from places that others may not read.
+  // Code that root preloads into its own programs, often from paths that other users cannot read.
   { name: /^NODE_OPTIONS$/, from: 'others' },
   { name: /^LD_/, from: 'others' },
-  // Root's session: agents, buses and directories that kids must not use, and the name of the user who became root.
+  // Root's session: agents, buses and directories that kids must not use, and the name of the sudo
+  // user.
   { name: /^(SSH|SUDO|XDG|DBUS)_/, from: 'others' },
-  // Values of root. `inheritedOf` replaces them by those of the kids' user.
+  // Root's values. `inheritedEnvironment` replaces them with those of the kid's user.
   { name: /^(HOME|USER|LOGNAME|SHELL)$/, from: 'others' },
 ]
 

@@ -1,33 +1,39 @@
-/** What a feature adds to one kid: descriptors, settings, and what to do at its start and its end. */
+/** What a feature adds to one kid: file descriptors, settings and lifecycle callbacks. */
 
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 
-/** Says which descriptor one of the parent's is in the kid. */
+/** Maps an fd of the parent to its number in the kid. */
 export type InKid = (fd: number) => number
 
-/** Made before the kid is started. Then either `start` or `abandon` is called. */
+/** Created before the kid is spawned. Then either `start` or `abandon` is called. */
 export interface KidPart {
-  /** The kid's ends of pipes, or files, in the order in which it gets them. Our own kid finds each by this name in its settings. */
+  /**
+   * Pipe ends or files to pass to the kid, in order. Our own kid finds each under its key in the
+   * settings.
+   */
   readonly fds?: Readonly<Record<string, number>>
-  /** More of them, without names. */
+  /** Further fds to pass, which have no key in the settings. */
   readonly spareFds?: readonly number[]
-  /** Flags of Node.js, for our own kids. */
+  /** Node.js flags, for our own kids. */
   readonly flags?: readonly string[]
   env?(inKid: InKid): NodeJS.ProcessEnv
-  /** Further settings for our own kids. */
+  /** Additional settings, for our own kids. */
   settings?(inKid: InKid): Partial<KidSettings>
-  /** The kid has its ends, so those here are closed. */
+  /** The kid was spawned, so the parent's copies of its fds can be closed. */
   start?(): void
-  /** There is no kid. Closes everything. */
+  /** The kid could not be spawned. Closes everything. */
   abandon?(): void
-  /** The kid is to be killed: what it sends from now on does not count. */
+  /** The kid is about to be killed, so anything that it still sends must be ignored. */
   ignore?(): void
-  /** The process is dead, or was given up. */
+  /** The process is dead, or was given up on. */
   reaped?(): void
-  /** Settles after that when everything was read that the kid had sent, or after a short time. Never rejects. */
+  /**
+   * Called after `reaped`. Settles when all data from the kid is read, or after a short timeout.
+   * Never rejects.
+   */
   end?(): Promise<void>
-  /** Sees what the kid writes to standard error, as it comes. */
+  /** Receives each raw chunk of the kid's stderr. */
   scan?(chunk: Buffer): void
-  /** Returns a line of that without what is not for people. */
+  /** Removes machine-readable markers from a line of stderr. */
   strip?(line: string): string
 }

@@ -1,4 +1,4 @@
-/** Starts a kid: the launcher starts its program. Used once for each kid. */
+/** Spawns a kid through the native launcher, which then executes the kid's program. */
 
 import { isOwn } from '../../../options/serves.js'
 import { identityOf } from '../../../system/processes/identity.js'
@@ -16,12 +16,12 @@ import { type ProcessEvents, SpawnedProcess } from './spawned-process.js'
 import type { WantedKid } from './wanted-kid.js'
 
 /**
- * The kid's descriptors: /dev/null as 0; pipes as 1 and 2, from which its output is read; the listeners from 3 on; then the
- * command pipe and the status pipe, if it takes commands, and what features add. Behind them are the files that it is started
- * from, which it closes when it has loaded them. It gets no others.
+ * The kid's fds are: /dev/null as 0; the output pipes as 1 and 2; the listeners from 3 on; the
+ * command and status pipes, if it takes commands; the fds that features add; and last the files
+ * that it is started from, which it closes after loading. It inherits no others.
  *
- * Throws UsageError or SystemError if there is no such user or no launcher. If the launcher fails, or if there is no such
- * program, the kid writes a sentence to standard error and ends with 126 or 127.
+ * Throws UsageError or SystemError if the user or the launcher does not exist. If the launcher
+ * fails or the program is not found, the kid writes a message to stderr and exits with 126 or 127.
  */
 export function launchKid(
   wanted: WantedKid,
@@ -59,7 +59,8 @@ export function launchKid(
     env: launchEnvironment(environmentOf(wanted, parts, inKid, identity)),
     cwd: release.cwd,
     stdio: [...descriptors, ...files],
-    // A session of its own: the kid has no terminal to read, write or type into, and no key pressed there reaches it.
+    // Give the kid its own session, so that it has no terminal to read, write or inject input into,
+    // and gets no keyboard signals.
     detached: true,
   })
   return new SpawnedProcess(child, on)

@@ -1,4 +1,6 @@
-/** The flags of Node.js for our own kids: the parent's, and those of `nodeArgs`. Used before a spawn. */
+/**
+ * Builds the Node.js flags of our own kids from the parent's `execArgv` and the `nodeArgs` option.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -10,12 +12,17 @@ import type { Options } from '../../../options/registry.js'
 import { nodeExecutable } from '../../../system/processes/node-executable.js'
 import type { Pin } from './pinned-paths.js'
 
-/** The directory in which Node.js has read the flags of this process. If it was removed, any other will do. */
+/**
+ * The directory against which this process's flags were resolved. If it was deleted, any other will
+ * do.
+ */
 const startedIn = workingDirectory() ?? '/'
 
 const required = new Set(['-r', '--require'])
 const imported = new Set(['--import', '--loader', '--experimental-loader'])
-/** Kids already have these variables in their environment. Their user may not be allowed to read the files. */
+/**
+ * Kids inherit the variables from these files, and their user may not be allowed to read the files.
+ */
 const inEnvironment = new Set(['--env-file', '--env-file-if-exists'])
 /** Flags whose value is a path. */
 const withPath = new Set([
@@ -26,18 +33,18 @@ const withPath = new Set([
 ])
 
 export interface NodeArguments {
-  /** The words before the program on the command line. */
+  /** The command-line arguments before the script. */
   readonly words: readonly string[]
-  /** The paths of the modules that they preload. */
+  /** The paths of the modules that these flags preload. */
   readonly modules: readonly string[]
 }
 
-/** The flags for kids with these options, as they were given. */
+/** The flags for kids with these options, with their paths unresolved. */
 export function nodeFlags({ nodeArgs }: Options): NodeFlag[] {
   return flagsFrom(process.execArgv, nodeArgs)
 }
 
-/** The same with their paths resolved, for kids that start in `cwd`. */
+/** The flags for kids that start in `cwd`, with their paths resolved. */
 export function nodeArguments({ nodeArgs }: Options, cwd: string, pin: Pin): NodeArguments {
   return argumentsFrom(process.execArgv, nodeArgs, resolveDirectories(startedIn), cwd, pin)
 }
@@ -49,7 +56,10 @@ function flagsFrom(inherited: readonly string[], given: readonly string[]): Node
   return [...fit, ...readFlags(given)]
 }
 
-/** The same for other flags. `inherited` are those of a parent that was started in `from`; kids start in `to`. */
+/**
+ * Merges flags and resolves their paths. `inherited` are the flags of a parent that was started in
+ * `from`; kids start in `to`.
+ */
 export function argumentsFrom(
   inherited: readonly string[],
   given: readonly string[],
@@ -73,7 +83,7 @@ export function argumentsFrom(
   }
 }
 
-/** Pins the preloads in NODE_OPTIONS, for kids that start in `cwd`. */
+/** Pins the paths of the preloads in NODE_OPTIONS, for kids that start in `cwd`. */
 export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): string {
   let hasChanged = false
   const texts = readNodeOptions(nodeOptions).map((flag) => {
@@ -85,7 +95,7 @@ export function pinNodeOptions(nodeOptions: string, cwd: string, pin: Pin): stri
   return hasChanged ? texts.join(' ') : nodeOptions
 }
 
-/** The value of a flag. The path of a preload or of an env file is pinned. */
+/** A flag's value, with the path of a preload or an env file pinned. */
 function pinValue({ name, value }: NodeFlag, cwd: string, pin: Pin): string | undefined {
   if (value === undefined) return undefined
   if (inEnvironment.has(name) || (required.has(name) && /^\.{0,2}\//.test(value))) {
@@ -98,12 +108,14 @@ function pinValue({ name, value }: NodeFlag, cwd: string, pin: Pin): string | un
     const path = fileURLToPath(url)
     return pin(path) === path ? value : `${pathToFileURL(pin(path))}${url.search}${url.hash}`
   } catch {
-    // It is no valid file URL. Node.js will report that.
+    // Not a valid file URL. Node.js will report that.
     return value
   }
 }
 
-/** Turns a flag's relative path into one that is valid everywhere. */
+/**
+ * Resolves a flag's relative path or package name, so that it is valid in any working directory.
+ */
 function placed(
   { name, value }: NodeFlag,
   from: string,
@@ -122,15 +134,15 @@ function placed(
   try {
     return resolvePackage(from, value, isImported, conditions)
   } catch {
-    // There is none. Node.js will report that later.
+    // The package was not found. Node.js will report that when the kid starts.
     return value
   }
 }
 
 /**
- * Finds a package as `import` or `require` does in `from`. The resolver of this process would answer
- * from its cache, so this starts another Node.js, which takes 50 ms: once for a generation, and only
- * if kids start in another directory than the parent. Throws if there is no such package.
+ * Resolves a package as `import` or `require` would in `from`. This process's resolver would answer
+ * from its cache, so this runs another Node.js. That takes 50 ms, once per generation, and only if
+ * kids start in a different directory than the parent. Throws if the package is not found.
  */
 function resolvePackage(
   from: string,
@@ -149,7 +161,7 @@ function resolvePackage(
   )
 }
 
-/** The file of a flag that loads a module, if the flag gives a path. */
+/** The file that a flag preloads, if its value is a path. */
 function fileOf({ name, value = '' }: NodeFlag): string[] {
   if (!required.has(name) && !imported.has(name)) return []
   if (isAbsolute(value)) return [value]

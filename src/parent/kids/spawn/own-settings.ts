@@ -1,4 +1,4 @@
-/** Makes the settings for our own kid, beyond the protocol. Used at each spawn. */
+/** Builds the settings that preforkd's own kids get in addition to the public protocol. */
 
 import { hasClients } from '../../../options/listen-address.js'
 import { type Options, valuesFor } from '../../../options/registry.js'
@@ -6,19 +6,18 @@ import { isOwn, type OwnServes } from '../../../options/serves.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import type { WantedKid } from './wanted-kid.js'
 
-/** How long, in milliseconds, a kid keeps a slot for an order if `lateAfter` is `never`. */
+/** How long a kid reserves a slot for an order if `lateAfter` is `never`. */
 const slotKeptFor = 5
 
 /**
- * Whether preforkd's own kid ends a connection that takes too long. It does if it has several slots, and if it runs
- * programs, because only the kid can kill their process groups.
+ * Whether the kid, rather than the parent, enforces `connectionTimeout`. That is the case with
+ * several slots, and for `program`, because only the kid can kill the programs' process groups.
  */
 export function kidEndsConnections({ serves, slots, blocking }: Options): boolean {
   if (blocking === 'on') return false
   return serves.kind === 'program' || (isOwn(serves) && slots > 1)
 }
 
-/** The settings of a kid. */
 export function ownSettings(
   { options }: Pick<WantedKid, 'options'>,
   serves: OwnServes,

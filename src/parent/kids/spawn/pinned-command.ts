@@ -1,4 +1,4 @@
-/** Pins the code that a command of `program`, `kid` or `server` names. */
+/** Pins the paths of executables and scripts in a `program`, `kid` or `server` command. */
 
 import { resolve } from 'node:path'
 import { statIfAny } from '../../../directory.js'
@@ -7,13 +7,15 @@ import type { Pin } from './pinned-paths.js'
 
 /** A word of a shell command, with its quotes. */
 const shellWord = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gs
-/** A word that the shell does not expand. One of the groups is its text. */
+/** A word that the shell does not expand. One of the capture groups holds its text. */
 const literalWord = /^(?:([\w./@+-]+)|'([^']*)'|"([^"$`\\]*)")$/
-/** Symlinks of the system, which no deploy switches. */
+/** System symlinks, which a deploy never switches. */
 const systemPath = /^\/(s?bin|proc|dev)\//
 const scriptName = /\.([cm]?[jt]s|py|rb|pl|php|lua|sh|jar)$/
 
-/** Pins the words that name an executable or a script. Other paths may be data, and stay. */
+/**
+ * Pins the words that name an executable or a script. Other paths may be data, and are left alone.
+ */
 export function pinCommand(command: Command, cwd: string, pin: Pin): Command {
   const changesDirectory = typeof command === 'string' && /\bcd\s/.test(command)
   const pinWord = (word: string): string => {

@@ -1,10 +1,10 @@
-/** Resolves the directory symlinks in paths once, and remembers where they led. */
+/** Resolves the directory symlinks in paths once, and caches the results. */
 
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { resolveDirectories } from '../../../directory.js'
 
-/** Maps an absolute path to the one that kids use. */
+/** Maps an absolute path to the resolved path that kids use. */
 export type Pin = (path: string) => string
 
 export class PinnedPaths {
@@ -27,12 +27,12 @@ export class PinnedPaths {
     return this.#targets.length > 0
   }
 
-  /** Whether a symlink points elsewhere by now. */
+  /** Whether any symlink now points somewhere else. */
   haveMoved(): boolean {
     return [...this.#resolved].some(([path, resolved]) => resolveDirectories(path) !== resolved)
   }
 
-  /** Whether something that a symlink pointed to has been deleted. */
+  /** Whether any symlink target has been deleted. */
   areGone(): boolean {
     return !this.#targets.every((target) => existsSync(target))
   }

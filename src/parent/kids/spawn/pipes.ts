@@ -1,11 +1,17 @@
-/** How the pipes between the parent and a kid are opened. Used for each pipe of a kid, before the kid is there. */
+/** Opens the pipes between the parent and a kid, before the kid is spawned. */
 
 import { close, type Pipe } from '../../../system/descriptors.js'
 
-/** Opens a pipe to a kid. `ours` is the end that stays in the parent. @throws SystemError (EMFILE, ENFILE) */
+/**
+ * Opens a pipe to a kid. `parentEnd` is the end that the parent keeps. @throws SystemError (EMFILE,
+ * ENFILE)
+ */
 export type OpenPipe = (ours: keyof Pipe) => Pipe
 
-/** Opens two pipes, or none: one down, one up. @throws SystemError if there are no descriptors for them */
+/**
+ * Opens a pipe to the kid (`down`) and one from it (`up`), or neither. @throws SystemError (EMFILE,
+ * ENFILE)
+ */
 export function openBothWays(open: OpenPipe): { down: Pipe; up: Pipe } {
   const down = open('writeFd')
   try {

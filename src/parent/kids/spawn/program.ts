@@ -1,4 +1,4 @@
-/** The program of a kid, with its arguments. Used at each spawn. */
+/** Builds the command line of a kid. */
 
 import { pathToFileURL } from 'node:url'
 import { isOwn, type OwnServes } from '../../../options/serves.js'
@@ -10,8 +10,9 @@ import { nameDescriptors } from './server-command.js'
 import type { WantedKid } from './wanted-kid.js'
 
 /**
- * The program of this kid, its arguments, and the files that it reads before it can report anything. `added` are further flags of
- * Node.js. Our own program is the kid's descriptor `fd`; undefined if this system needs a path.
+ * A kid's executable, its arguments, and the files that it must read before it can report an error.
+ * `extraFlags` are additional Node.js flags. `fd` is the kid's descriptor of the kid bundle;
+ * undefined if this system needs a path.
  */
 export function programOf(wanted: WantedKid, added: readonly string[], fd: number | undefined) {
   const { listeners, release } = wanted
@@ -25,7 +26,7 @@ export function programOf(wanted: WantedKid, added: readonly string[], fd: numbe
   }
   const { words, modules } = release.nodeArguments
   const path = builtFile(serves.kind === 'app' ? 'kid/app.js' : 'kid/main.js')
-  // What it reads before it can say anything: its addon, or else its program, which has the same owner as the addon.
+  // The first file that the kid reads: the addon, or else the bundle, which has the same owner.
   const readFirst = fd === undefined ? path : pathOfDescriptor(fd + places.addon)
   const handler = 'path' in serves ? [serves.path] : []
   return {
@@ -35,10 +36,14 @@ export function programOf(wanted: WantedKid, added: readonly string[], fd: numbe
   }
 }
 
-/** What Node.js is to run: our program, or before a program that listens by itself what makes its process our kid. */
+/**
+ * The entry arguments for Node.js: the kid bundle or, for an `app`, the bundle as a preload before
+ * the app's script.
+ */
 function ourArguments(serves: OwnServes, path: string, fd: number | undefined): readonly string[] {
   if (serves.kind === 'app') return [...preloadFlags(fd), serves.path, ...serves.args]
-  // Node.js would look for the name of a file that may have none. The kid takes the flag away from its own processes.
+  // Without this flag, Node.js would resolve the path of a file that may be unlinked. The kid hides
+  // the flag from its child processes.
   return fd === undefined ? [path] : ['--preserve-symlinks-main', pathOfDescriptor(fd), path]
 }
 

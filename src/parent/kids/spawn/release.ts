@@ -14,25 +14,25 @@ import { pinCommand } from './pinned-command.js'
 import { type Pin, PinnedPaths } from './pinned-paths.js'
 
 export interface Release {
-  /** As they were given: their paths go through the symlinks. */
+  /** The original options, whose paths still go through the symlinks. */
   readonly options: Options
-  /** The directory of the code, with symlinks resolved. It tells one release from another. */
+  /** The code directory with symlinks resolved. It identifies the release. */
   readonly directory: string
-  /** The same directory by the name that the user gave it. */
+  /** The same directory as the user named it, which may be a symlink. */
   readonly link: string
   readonly paths: PinnedPaths
-  /** What serves, with its entry file resolved. */
+  /** What serves the connections, with the entry file resolved. */
   readonly serves: Serves
-  /** Where kids are spawned, before `chdir`. Undefined: where the parent is. */
+  /** The directory in which kids are spawned, before `chdir`. Undefined for the parent's own. */
   readonly cwd: string | undefined
-  /** The option `chdir`, resolved. */
+  /** The `chdir` option, resolved. */
   readonly chdir: string | undefined
   readonly nodeArguments: NodeArguments
   /** The parent's environment when the generation began. */
   readonly env: Readonly<NodeJS.ProcessEnv>
 }
 
-/** Resolves the symlinks of these options as they are now. */
+/** Creates a release by resolving the symlinks in these options now. */
 export function pinRelease(options: Options, env: NodeJS.ProcessEnv = { ...process.env }): Release {
   const paths = new PinnedPaths()
   const { pin } = paths
@@ -43,7 +43,7 @@ export function pinRelease(options: Options, env: NodeJS.ProcessEnv = { ...proce
   const nodeOptions = options.env.NODE_OPTIONS ?? env.NODE_OPTIONS ?? ''
   pinNodeOptions(nodeOptions, kidsCwd, pin)
 
-  // With these flags a program relies on being loaded through its symlinks.
+  // With these flags, a program expects to be loaded through its symlinks.
   const preservesLinks = [nodeOptions, ...nodeFlags(options).map(({ name }) => name)].some((text) =>
     text.includes('--preserve-symlinks'),
   )
@@ -54,7 +54,7 @@ export function pinRelease(options: Options, env: NodeJS.ProcessEnv = { ...proce
     return pinEntry(path)
   })
 
-  // The script of a command comes after its interpreter.
+  // Search from the end, because a command's script comes after its interpreter.
   const entryDirectories = entries.reverse().map(directoryOfEntry)
   const namedCwd = options.chdir ?? workingDirectory() ?? '/'
   const link =
@@ -79,13 +79,16 @@ export function kidsDirectory({ cwd, chdir }: Pick<Release, 'cwd' | 'chdir'>): s
   return chdir ?? cwd ?? resolveDirectories(workingDirectory() ?? '/')
 }
 
-/** The same thing to serve, with each entry file replaced by what `pin` makes of it. */
+/** Returns a copy of `serves` with each entry file mapped through `pin`. */
 function pinServes(serves: Serves, cwd: string, pin: Pin): Serves {
   if ('path' in serves) return { ...serves, path: pin(serves.path) }
   return { ...serves, command: pinCommand(serves.command, cwd, pin) }
 }
 
-/** A program from a package, such as `next`, belongs to the project that has installed it. */
+/**
+ * The project directory of an entry file. A bin such as `next` belongs to the project that
+ * installed it.
+ */
 function directoryOfEntry(path: string): string {
   const packages = path.indexOf('/node_modules/')
   if (packages >= 0) return path.slice(0, packages) || '/'

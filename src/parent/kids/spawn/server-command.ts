@@ -1,4 +1,4 @@
-/** The command of a server that accepts by itself: replaces names of listeners by descriptors, as Circus does. */
+/** Replaces listener names with fd numbers in the command of a `server`, as Circus does. */
 
 import { UsageError } from '../../../errors.js'
 import type { Options } from '../../../options/registry.js'
@@ -6,12 +6,12 @@ import type { Command } from '../../../options/serves.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 
 /**
- * The first listener's descriptor in a kid. It must not be lower, because libuv clears O_NONBLOCK on 0 to 2, which also
- * affects the parent.
+ * The fd of the first listener in a kid. It cannot be lower, because libuv clears O_NONBLOCK on fds
+ * 0 to 2, which would also affect the parent.
  */
 export const firstListener = 3
 
-/** `$(preforkd.sockets.web)` or `((preforkd.sockets.web))`, in upper or lower case, as in Circus. */
+/** `$(preforkd.sockets.web)` or `((preforkd.sockets.web))`, case-insensitive, as in Circus. */
 const socketName = /\$\(preforkd\.sockets\.([^()]*)\)|\(\(preforkd\.sockets\.([^()]*)\)\)/gi
 
 /** Throws UsageError if the command names an unknown listener. Call this before anything is started. */
@@ -19,14 +19,14 @@ export function checkServerCommand({ serves }: Options, listeners: readonly List
   if (serves.kind === 'server') nameDescriptors(serves.command, listeners)
 }
 
-/** Whether a command names a listener. */
+/** Whether a command contains a listener placeholder. */
 export function namesDescriptors(command: Command): boolean {
   return [command].flat().some((text) => text.search(socketName) >= 0)
 }
 
 /**
- * Replaces each name of a listener in a command by the listener's descriptor. Throws UsageError if no listener has that
- * name.
+ * Replaces each listener placeholder in a command with that listener's fd. Throws UsageError for an
+ * unknown name.
  */
 export function nameDescriptors(command: Command, listeners: readonly Listener[]): Command {
   const replace = (text: string) =>

@@ -1,4 +1,4 @@
-/** The life of a kid's process: finds out when it is really over, whatever the kid does to hide it. One for each kid. */
+/** Wraps a kid's ChildProcess, and detects its real exit even if the kid hides it with ptrace. */
 
 import type { ChildProcess } from 'node:child_process'
 import {
@@ -9,54 +9,62 @@ import { tracerOf } from '../../../system/processes/process.js'
 import { ProcessHandle } from '../../../system/processes/process-handle.js'
 import { signalProcess, whenNotStarted } from '../../../system/processes/start-process.js'
 
-/** How a process ended. */
+/** How a process exited. */
 export interface ProcessEnd {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
   /** Why the process could not be spawned; undefined if it was. */
   readonly spawnError?: Error
-  /** What is left of the process, if it could not be reaped. Then `code` and `signal` are null. */
+  /** Set if the process could not be reaped. `code` and `signal` are then null. */
   readonly left?: Remains
 }
 
-/** What is left of a process that could not be reaped. */
+/** A process that could not be reaped. */
 export interface Remains {
-  /** The pid of the process that traces it, and so keeps it from being reaped; undefined if there is none. */
+  /** The pid of the tracer that keeps the process from being reaped; undefined if there is none. */
   readonly tracer: number | undefined
-  /** SIGKILL did not end the process. Says whether it has ended since then. Undefined if only a zombie is left. */
+  /**
+   * Set if the process survived SIGKILL: returns whether it is still alive. Undefined for a zombie.
+   */
   readonly lives?: () => boolean
 }
 
-/** How the process of a kid ends. */
+/** Callbacks for the exit of a kid's process. */
 export interface ProcessEvents {
   /**
-   * Called once, later: when the process was reaped or could not be spawned. After SIGKILL it is called within a few
-   * seconds, even if the process cannot be reaped.
+   * Called once, asynchronously, when the process was reaped or could not be spawned. After SIGKILL
+   * it is called within a few seconds, even if the process cannot be reaped.
    */
   ended(end: ProcessEnd): void
-  /** The kid has tried to hide whether it lives, and must be killed. */
+  /** The kid tried to hide whether it is alive, and must be killed. */
   broke(detail: string): void
 }
 
-/** How long, in milliseconds, a process may take to die of SIGKILL before it is given up. */
+/** How long to wait for a process to die after SIGKILL before giving up on it. */
 const dying = 5_000
 
 /*
- * Node.js reports the end of a child when waitpid returns it. A kid can abuse that in two ways, by ptrace:
+ * Node.js reports a child's exit when waitpid() returns it. A kid can abuse that with ptrace in two
+ * ways:
  *
- * - It makes the parent its tracer. Then waitpid also returns when the kid stops, and Node.js takes that for an exit with
- *   code 0. It never waits for this process again, and can send it no more signals.
- * - It lets another process trace it. Then waitpid returns nothing when the kid dies, until that process lets go.
+ * - It makes the parent its tracer. waitpid() then also returns when the kid stops, which Node.js
+ *   takes for exit code 0. Node.js never waits for that process again, and cannot signal it.
+ * - It lets another process trace it. waitpid() then does not report the kid's death until the
+ *   tracer detaches.
  *
- * The handle of the process tells the truth in both cases. But a tracer can also stop a process in the middle of its death,
- * where no further SIGKILL reaches it (PTRACE_O_TRACEEXIT), and a process may be stuck in the kernel. So that nothing waits
- * for ever, such a process is given up after a while.
+ * The process handle gives the real state in both cases. But a tracer can also stop a process
+ * during its exit, where no further SIGKILL reaches it (PTRACE_O_TRACEEXIT), and a process can be
+ * stuck in the kernel. To avoid waiting forever, the parent gives up on such a process after a
+ * timeout.
  */
 export class SpawnedProcess {
   readonly #child: ChildProcess
   readonly #on: ProcessEvents
   readonly #handle: ProcessHandle | undefined
-  /** Node.js does not wait for this process any more, although it was not reaped. */
+  /**
+   * Node.js no longer waits for this process although it was not reaped, so this class must reap
+   * it.
+   */
   #isOurs = false
   #isOver = false
   #dying: NodeJS.Timeout | undefined
@@ -70,33 +78,37 @@ export class SpawnedProcess {
     this.#handle = ProcessHandle.open(child.pid, () => this.#onDeath())
   }
 
-  /** undefined if the process could not be spawned; its end says why. */
+  /** Undefined if the process could not be spawned; see `spawnError`. */
   get pid(): number | undefined {
     return this.#child.pid
   }
 
-  /** Sends a signal, unless the process is over. Returns whether it was sent. */
+  /** Sends a signal, unless the process has ended. Returns whether it was sent. */
   signal(name: NodeJS.Signals): boolean {
     if (this.#isOver) return false
     const sent = this.#isOurs
       ? this.#handle?.signal(name) === true
       : signalProcess(this.#child, name)
-    // Also if it was refused: then it is over only if the kid ends by itself.
+    // Start the timeout even if kill() failed, in which case only the kid itself can exit.
     if (name === 'SIGKILL' && this.pid !== undefined) {
-      // Not in the timer itself: after a pause of the parent, it comes before the news that the process has ended.
+      // Defer past the poll phase: after a pause of the parent, the timer fires before the exit
+      // event.
       this.#dying ??= setTimeout(() => setImmediate(() => this.#giveUp()), dying)
     }
     return sent
   }
 
-  /** Makes the process open its inspector, if it expects that. Returns whether it does. */
+  /**
+   * Signals the process to open its inspector, if it handles that signal. Returns whether it was
+   * signaled.
+   */
   openInspector(): boolean {
     const pid = this.pid
     if (this.#isOver || pid === undefined || !expectsInspectorSignal(pid)) return false
     return this.#handle?.signal(inspectorSignal) === true
   }
 
-  /** Node.js says that the process has ended. */
+  /** Handles the `exit` event of the ChildProcess, which ptrace can fake. */
   #onExit(end: ProcessEnd): void {
     if (this.#isOver) return
     const condition = this.#handle?.condition ?? 'reaped'
@@ -109,7 +121,7 @@ export class SpawnedProcess {
     else this.#on.broke('stopped after making the parent its tracer (ptrace)')
   }
 
-  /** The process is dead. If Node.js waits for it, its exit is reported in a moment. */
+  /** The process is dead. If Node.js is still waiting for it, the `exit` event follows shortly. */
   #onDeath(): void {
     if (this.#isOver) return
     if (this.#isOurs) {
@@ -125,7 +137,7 @@ export class SpawnedProcess {
     this.#end({ code: null, signal: null, left: { tracer, lives: () => this.#lives } })
   }
 
-  /** Whether the process still runs, after it was given up. */
+  /** Whether the process is still running after the parent has given up on it. */
   get #lives(): boolean {
     return this.#isOurs || (this.#child.exitCode === null && this.#child.signalCode === null)
   }
@@ -135,7 +147,7 @@ export class SpawnedProcess {
     this.#isOver = true
     clearTimeout(this.#dying)
     this.#handle?.close()
-    // This process may end before what is left of the kid.
+    // An unreaped kid must not keep the parent from exiting.
     if (end.left !== undefined) this.#child.unref()
     this.#on.ended(end)
   }

@@ -1,28 +1,28 @@
-/** What is needed to spawn a kid. */
+/** The input for spawning a kid. */
 
 import type { Options } from '../../../options/registry.js'
 import type { KidFiles } from '../../../system/processes/kid-files.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 import type { Release } from './release.js'
 
-/** The numbers of a kid. */
+/** The numbers that identify a kid. */
 export interface KidNumbers {
   readonly number: number
   readonly index: number
   readonly generation: number
-  /** Whether a program that listens is to be the primary of its cluster. */
+  /** Whether the kid's program should see itself as the node:cluster primary. */
   readonly isPrimary?: boolean
   /** The kid whose program forks this one. */
   readonly workerOf?: number
 }
 
-/** The kid to start. */
+/** The specification of a kid to spawn. */
 export interface WantedKid {
   readonly options: Options
-  /** The release of its generation. */
+  /** The release of the kid's generation. */
   readonly release: Release
   readonly listeners: readonly Listener[]
   readonly numbers: KidNumbers
-  /** What it is started from. If there are none, that lies on disk. */
+  /** The open files that the kid is started from. If empty, it is started from disk. */
   readonly files: KidFiles
 }
