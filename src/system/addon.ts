@@ -1,16 +1,16 @@
-/** Loads a native addon. binding.ts loads preforkd's own with it, the lab its own. */
+/** Loads a native addon: preforkd's own (binding.ts) or the lab's. */
 
 import { PreforkdError, UsageError } from '../errors.js'
 import { nativeFailure, nativeFile } from './native-files.js'
 
 /**
- * Loads the addon that is called `name` now. If that fails, its functions throw the reason: one sentence that says what to do. So
+ * Loads an addon now. On failure, returns a proxy whose functions throw an error with a remedy. So
  * importing preforkd never fails, and the user sees no stack trace of the module loader.
  */
 export function loadAddon<Addon extends object>(name: string, folder?: string): Addon {
   try {
     const module = { exports: {} }
-    // Not by `require`, which looks for the name of a file that may have none.
+    // Not `require`, which resolves the real path, and the file may have been unlinked.
     process.dlopen(module, nativeFile(`${name}.node`, folder))
     return module.exports as Addon
   } catch (cause) {

@@ -1,4 +1,4 @@
-/** A timer that costs nothing when it is stopped. The parent uses one for everything that will be due. */
+/** A timer that causes no wakeup once it is stopped. The parent uses one for all its deadlines. */
 
 import { binding } from './binding.js'
 import { close, read } from './descriptors.js'
@@ -6,22 +6,25 @@ import { errnoName, orThrow } from './errno.js'
 import { Watch } from './watch.js'
 
 /**
- * A timer that is stopped as often as it is set. When the last timeout is cleared, Node.js does not stop its own timer, so
- * the process wakes all the same. If a process serves a few hundred connections a second, that is a fifth of its wakes. On
- * Linux an Alarm is a timer descriptor of the kernel, elsewhere a timeout.
+ * For timeouts that are nearly always cancelled. Clearing the last timeout does not stop Node's
+ * underlying timer, so the process wakes anyway. At a few hundred connections per second, that is a
+ * fifth of its wakeups. On Linux an Alarm is a timerfd; elsewhere it is a normal timeout.
  *
- * While an Alarm is set, it keeps the process alive. Close it in the end.
+ * An Alarm that is set keeps the process alive. Close it when done.
  */
 export class Alarm {
   readonly #onTime: () => void
-  /** Of the descriptor, where the system has them. */
+  /** Watches the timerfd, if the system has one. */
   readonly #watch: Watch | undefined
   #timeout: NodeJS.Timeout | undefined
-  /** The time that is set; Infinity if none is. */
+  /** The deadline; Infinity while stopped. */
   #at = Number.POSITIVE_INFINITY
   #closed = false
 
-  /** Calls `onTime` once for each time that is set and not stopped. @throws SystemError (EMFILE) */
+  /**
+   * Calls `callback` once for each deadline that is reached.
+   * @throws SystemError (EMFILE)
+   */
   constructor(onTime: () => void) {
     this.#onTime = onTime
     const fd = binding.timerOpen()
@@ -31,8 +34,8 @@ export class Alarm {
   }
 
   /**
-   * Sets the alarm to a time by `performance.now`, instead of the time before. A time in the past comes in the next turn of the
-   * event loop. Infinity stops the alarm: no call comes until it is set again.
+   * Replaces the deadline, given on the `performance.now()` clock. One in the past fires in the
+   * next event loop turn. Infinity stops the alarm.
    */
   set(at: number): void {
     if (at === this.#at) return
@@ -45,7 +48,7 @@ export class Alarm {
       this.#timeout = setTimeout(() => this.#come(), Math.max(1, Math.ceil(milliseconds)))
       return
     }
-    // 0 stops the timer.
+    // 0 disarms the timerfd.
     const microseconds = isSet ? Math.max(1, Math.ceil(milliseconds * 1_000)) : 0
     const seconds = Math.floor(microseconds / 1e6)
     const nanoseconds = (microseconds % 1e6) * 1_000
@@ -53,7 +56,7 @@ export class Alarm {
     this.#watch.start()
   }
 
-  /** Stops the alarm for good. May be called again. */
+  /** Releases the alarm. Idempotent. */
   close(): void {
     clearTimeout(this.#timeout)
     this.#watch?.close()
@@ -63,7 +66,7 @@ export class Alarm {
   }
 
   #ring(fd: number): void {
-    // If the alarm was set again after it rang, there is nothing to read.
+    // If the alarm was set again after it expired, there is nothing to read.
     if (read(fd, expirations) > 0 && this.#at !== Number.POSITIVE_INFINITY) this.#come()
   }
 
@@ -73,8 +76,8 @@ export class Alarm {
   }
 }
 
-/** A year, the longest time to set. If something is due later, the alarm is set again then. */
+/** One year. For a later deadline, the alarm is set again when this expires. */
 const longest = 31_536_000_000
 
-/** Holds how often the timer has rung since the last read. The number is not used, but it must be read. */
+/** Receives the timerfd's expiration count, which is unused but must be read. */
 const expirations = Buffer.alloc(8)

@@ -1,4 +1,7 @@
-/** Reads, writes, flags and closes plain descriptors. Parent and kid use it for their pipes and connections. */
+/**
+ * Reads, writes, polls and closes raw file descriptors: the pipes and connections of parent and
+ * kids.
+ */
 
 import { isIPv6 } from 'node:net'
 import { binding } from './binding.js'
@@ -18,12 +21,13 @@ export function openPipe() {
 }
 
 /**
- * Opens what serves as a pipe to a process that may be hostile. `ours` is the end that stays in this process, and no call
- * on it waits for the other process, whatever that does.
+ * Opens a one-way channel to an untrusted process. Calls on `ours`, the end that stays here, never
+ * block, whatever the other process does.
  *
- * A pipe cannot promise that. With splice(2) or sendfile(2), a process can keep a pipe locked for as long as it likes. Then
- * even a non-blocking read waits, which no signal ends. So these are two sockets, through which no descriptors can be sent, because
- * closing one could take as long. Linux before 6.16 cannot forbid that; there it is a pipe.
+ * A pipe cannot guarantee that: with splice(2) or sendfile(2) a process can hold the pipe's lock
+ * indefinitely, and even a non-blocking read then waits uninterruptibly. So this is a socket pair
+ * with descriptor passing disabled, because closing a received descriptor could block too. Before
+ * Linux 6.16, which added SO_PASSRIGHTS, it falls back to a pipe.
  * @throws SystemError (EMFILE, ENFILE)
  */
 export function openGuardedPipe(ours: keyof Pipe): Pipe {
@@ -45,7 +49,7 @@ export function openSocketPair(): [number, number] {
   return orThrow(binding.socketPair(), 'socketpair')
 }
 
-/** Opens an empty file in memory, close-on-exec. Returns undefined where the system has none, or refuses one. */
+/** Creates an empty memfd, close-on-exec. Returns undefined if that is unsupported or denied. */
 export function openMemoryFile(): number | undefined {
   const fd = binding.memoryFile()
   return fd < 0 ? undefined : fd
@@ -60,28 +64,28 @@ export function mapFile(fd: number, size: number, offset = 0): ArrayBuffer | und
   return typeof memory === 'number' ? undefined : memory
 }
 
-/** These are called for every connection and status line. So they are the addon's own, which never throw. */
+/** Hot path: the addon's own functions, which return a negated errno instead of throwing. */
 export const { accept, poll, read, shutdownWrite, write, writeText } = binding
 
-/** Whether more may come after a read that gave nothing. If not, the other side has ended, or the descriptor cannot be read. */
+/** Whether a read that returned no data should be retried. If not, it hit EOF or a real error. */
 export function mayGiveMore(result: number): boolean {
   return result === EAGAIN || result === EINTR
 }
 
 /**
- * Copies the next bytes of a socket into `buffer`. They stay there for whoever reads next. Returns how many there are: 0 if
- * none has come, or if the socket cannot be read. Never waits or throws.
+ * Copies a socket's pending bytes into `buffer` without consuming them. Returns their number, or 0
+ * if there are none or the read fails. Never blocks or throws.
  */
 export function peek(fd: number, buffer: Uint8Array): number {
   return Math.max(binding.peek(fd, buffer), 0)
 }
 
-/** A pipe takes so many bytes whole or not at all (PIPE_BUF, pipe(7)). */
+/** PIPE_BUF: writes up to this size are atomic (pipe(7)). */
 export const wholeWrite = 4_096
 
 /**
- * Opens a connection to a numeric address. Returns its descriptor, non-blocking and perhaps not connected yet, or a negated
- * errno. Only for load clients; other code uses node:net.
+ * Starts a non-blocking connect to a numeric address. Returns the descriptor or a negated errno.
+ * Only for load generators; other code uses node:net.
  */
 export function connect(host: string, port: number): number {
   const fd = binding.socket(isIPv6(host) ? 6 : 4)
@@ -92,24 +96,27 @@ export function connect(host: string, port: number): number {
   return result
 }
 
-/** Makes `close` reset the connection, so that no port stays in TIME_WAIT. Returns 0 or a negated errno. Never throws. */
+/**
+ * Makes `close` reset the connection, which avoids TIME_WAIT. Returns 0 or a negated errno. Never
+ * throws.
+ */
 export function resetOnClose(fd: number): number {
   return binding.setLinger(fd, 0)
 }
 
 /**
- * Closes a connection that was accepted from a shared listener. Never waits: if a kid has set SO_LINGER on the listener, the
- * connection has it too, and closing it could take as long as the kid likes.
+ * Closes a connection from a shared listener without blocking. A kid could have set SO_LINGER on
+ * the listener, which accepted sockets inherit.
  */
 export function closeAccepted(fd: number): void {
-  // If this fails, the client has gone, and there is nothing to wait for.
+  // This fails only if the client has disconnected, and then close does not block.
   binding.setLinger(fd, -1)
   close(fd)
 }
 
 /**
- * Waits until a descriptor can be read or written, or has an error; for at most `milliseconds`. Returns `ready`, `late` when
- * the time is over, or `interrupted` by a signal. Blocks the process: only for kids that block on purpose.
+ * Blocks until a descriptor is readable or writable, or has an error. Returns `ready`, `late` on
+ * timeout, or `interrupted` by a signal. Only for kids that block on purpose.
  * @throws SystemError
  */
 export function waitUntil(
@@ -123,18 +130,21 @@ export function waitUntil(
   return orThrow(result, 'waiting for a descriptor', `descriptor ${fd}`) === 0 ? 'late' : 'ready'
 }
 
-/** Whether there is something to read or accept, or an error. Does not wait. Never throws. */
+/** Whether a read or accept would return immediately. Never blocks or throws. */
 export function isReadable(fd: number): boolean {
   return binding.pollIn(fd) > 0
 }
 
-/** The state of a connection. */
 export type ConnectionEnd = 'open' | 'ended' | 'gone'
 
 /**
- * The state of a connection whose own side is open, even if nothing reads it. `gone`: nothing can be sent any more, because
- * the client has reset the connection, has closed a Unix socket, or does not answer the kernel. `ended`: the client has
- * ended its side (known on Linux and FreeBSD). Otherwise `open`. Does not wait. Never throws.
+ * Polls the state of a connection whose write side is open, even if it has no reader.
+ * - `gone`: nothing can be sent, because the client reset the connection, closed a Unix socket, or
+ *   timed out.
+ * - `ended`: the client has half-closed (detected on Linux and FreeBSD).
+ * - `open`: otherwise.
+ *
+ * Never blocks or throws.
  */
 export function pollEnd(fd: number): ConnectionEnd {
   const events = binding.pollIn(fd)
@@ -144,9 +154,10 @@ export function pollEnd(fd: number): ConnectionEnd {
 }
 
 /**
- * Whether the client of an accepted connection has gone while the connection waited. It has if it has reset the connection.
- * If `endCounts`, it also has if it has closed a Unix socket, or has given up on TCP. If the system does not report any of
- * this, the answer is false. Ask before anything is sent. Does not wait. Never throws.
+ * Whether the client of an accepted connection disconnected while it waited. A reset always counts.
+ * With `countsClose`, so does closing a Unix socket, or a FIN long after the request (see
+ * `hasGivenUp`). False if the system cannot tell. Call it before sending anything. Never blocks or
+ * throws.
  */
 export function clientIsGone(fd: number, endCounts: boolean): boolean {
   const events = binding.pollIn(fd)
@@ -158,9 +169,9 @@ export function clientIsGone(fd: number, endCounts: boolean): boolean {
 }
 
 /**
- * Closes a descriptor. Close a watch on it first. EINTR and EIO are not errors: the descriptor is closed all the same, and
- * a second try could close another file.
- * @throws SystemError (EBADF): a defect of the caller, which may be closing the descriptor of another file
+ * Closes a descriptor; close any watch on it first. EINTR and EIO are ignored, because the
+ * descriptor is closed anyway and a retry could close another file.
+ * @throws SystemError (EBADF), which means a bug in the caller, such as a double close
  */
 export function close(fd: number): void {
   const result = binding.close(fd)
@@ -184,7 +195,10 @@ export function isNonBlocking(fd: number): boolean {
   return (flags & binding.O_NONBLOCK) !== 0
 }
 
-/** Keeps programs that are started later from inheriting a descriptor. @throws SystemError */
+/**
+ * Sets FD_CLOEXEC, so that child processes do not inherit the descriptor.
+ * @throws SystemError
+ */
 export function setCloseOnExec(fd: number): void {
   orThrow(binding.setCloseOnExec(fd), 'setting close-on-exec', `descriptor ${fd}`)
 }

@@ -1,9 +1,10 @@
-/** Turns negated errnos into names and errors. Used for the results of the addon. */
+/** Converts the addon's negated errnos to names and errors. */
 
 import { constants } from 'node:os'
 import { SystemError } from '../errors.js'
 
-// If two names share a number, such as EAGAIN and EWOULDBLOCK, the first is the usual one. Keep it.
+// If two names share a number, such as EAGAIN and EWOULDBLOCK, keep the first, which is the common
+// one.
 const names = new Map<number, string>()
 for (const [name, number] of Object.entries(constants.errno)) {
   if (!names.has(number)) names.set(number, name)
@@ -14,15 +15,15 @@ export function errnoName(result: number): string {
   return names.get(-result) ?? `errno ${-result}`
 }
 
-/** The negated errno of a name. Code that runs often compares results with it. */
+/** The negated errno for a name, so that hot paths can compare numbers. */
 export function negated(name: keyof typeof constants.errno): number {
   return -constants.errno[name]
 }
 
 /**
- * Returns the result. If it is a negated errno, throws.
- * @param call what was tried, for the sentence: 'accept', 'opening a pipe'
- * @param detail put in brackets behind it
+ * Returns the result, or throws if it is a negated errno.
+ * @param call the operation, for the message: 'accept', 'opening a pipe'
+ * @param detail appended in parentheses
  * @throws SystemError with the errno's name as its code
  */
 export function orThrow(result: number, call: string, detail?: string): number

@@ -1,35 +1,37 @@
-/** The record of a process's event loop, which native/event-loop.c keeps in shared memory. */
+/** Writes and reads the event loop statistics that native/event-loop.c keeps in shared memory. */
 
 import { binding } from './binding.js'
 
-/** The indexes of its numbers. */
+/** Offsets in the Float64Array. */
 const index = { busy: 0, busySince: 1, longest: 2 } as const
 const recordedSeconds = 8
 
 export const eventLoopRecordBytes = 8 * (index.longest + 2 * recordedSeconds)
 
 /**
- * A turn is the work between two waits for events. Times are milliseconds of the monotonic clock,
- * which is the same in all processes.
+ * A turn is the work between two waits for events. Times are in milliseconds on the monotonic
+ * clock, which all processes share.
  */
 export interface EventLoopRecord {
-  /** The sum of all turns that have ended. */
+  /** The total duration of all finished turns. */
   readonly busy: number
-  /** When the current turn began. 0 during the poll: the loop waits, or runs callbacks for I/O. */
+  /**
+   * When the current turn started. 0 in the poll phase, while the loop waits or runs I/O callbacks.
+   */
   readonly busySince: number
-  /** For recent seconds of the clock, the longest turn that ended in each. */
+  /** The longest turn that ended in each of the last few seconds. */
   readonly longest: readonly { readonly second: number; readonly turn: number }[]
 }
 
-/** What to add to `performance.now()` for the monotonic clock. */
+/** Add this to `performance.now()` to get the monotonic clock. */
 export const monotonicOffset = Number(process.hrtime.bigint()) / 1e6 - performance.now()
 
-/** Writes the record of this process. There is at most one. */
+/** Writes this process's record. There can be only one instance. */
 export class EventLoopRecorder {
   readonly #numbers: Float64Array
   #hasStarted = false
 
-  /** `memory` is a mapped file, which stays until the process ends. */
+  /** `memory` is a mapped file that is never unmapped. */
   constructor(memory: ArrayBuffer, byteOffset: number) {
     this.#numbers = new Float64Array(memory, byteOffset, eventLoopRecordBytes / 8)
   }
@@ -38,7 +40,7 @@ export class EventLoopRecorder {
     this.#hasStarted = binding.recordEventLoop?.(this.#numbers) === 0
   }
 
-  /** Call this from a callback that may block, with `performance.now()`. */
+  /** Call this at the start of a callback that may block, with `performance.now()`. */
   noteBusy(now: number): void {
     if (this.#hasStarted && this.#numbers[index.busySince] === 0) {
       this.#numbers[index.busySince] = monotonicOffset + now
@@ -46,7 +48,10 @@ export class EventLoopRecorder {
   }
 }
 
-/** The process may have written anything. Returns undefined if it records nothing yet. */
+/**
+ * Parses a record, whose content is untrusted. Returns undefined if the process is not recording
+ * yet.
+ */
 export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined {
   const number = (at: number) => {
     const value = bytes.readDoubleLE(8 * at)

@@ -1,4 +1,4 @@
-/** Finds the native code, the addons and the launcher: the one built on this machine, or else the one that is shipped. */
+/** Locates the addons and the launcher, preferring a local build to the prebuilt binaries. */
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,22 +8,25 @@ import { packageFolder } from '../package.js'
 const machine = `${process.platform}-${process.arch}`
 
 /**
- * A kid's program has no name but that of its descriptor. The descriptors of its native code come next, in this order: see
- * kid-files.ts.
+ * A kid's script is loaded from a descriptor, and its native files have the next descriptors, in
+ * the order below. See kid-files.ts.
  */
 const [, program] = /^file:\/\/\/proc\/self\/fd\/(\d+)$/.exec(import.meta.url) ?? []
-/** The descriptor of the program that this module is a part of; undefined if it has a name. */
+/** The descriptor from which this bundle was loaded; undefined if it was loaded by path. */
 export const programFd = program === undefined ? undefined : Number(program)
 const behindProgram = ['preforkd.node', 'launch']
 
-/** Says on other systems than Linux that nobody has tried preforkd there. No script runs at the installation to say it. */
+/**
+ * The warning for systems other than Linux. It is logged at startup, because there is no install
+ * script to print it.
+ */
 export function untestedWarning(system: string = process.platform): string | undefined {
   return system === 'linux' ? undefined : `preforkd has not been tested on ${system}`
 }
 
 /**
- * The path of a file of native code.
- * @throws SystemError, UsageError: one sentence that says what to do
+ * The path of a native binary.
+ * @throws SystemError, UsageError with a remedy
  */
 export function nativeFile(name: string, folder?: string): string {
   if (process.platform === 'win32') {
@@ -40,10 +43,13 @@ export function nativeFile(name: string, folder?: string): string {
   throw nativeFailure('no build found', undefined, home)
 }
 
-/** What the loader says of a disk from which no program may run. */
+/** dlopen's errors for a file system that is mounted with noexec. */
 const noExec = /failed to map segment|Operation not permitted/
 
-/** Native code that is missing or does not load. The sentence has a command that works with every package manager. */
+/**
+ * Creates the error for native code that is missing or does not load. Its rebuild command works
+ * with every package manager.
+ */
 export function nativeFailure(code: string, cause: unknown, folder = packageFolder()): SystemError {
   const sources = join(folder, 'src/native')
   const remedy = noExec.test(String((cause as Error | undefined)?.message))

@@ -1,54 +1,62 @@
-/** What the kernel knows of a TCP connection. Only Linux tells. Nothing here waits or throws. */
+/** Reads a connection's TCP_INFO. Linux only. Nothing here blocks or throws. */
 
 import { binding } from './binding.js'
 import { negated } from './errno.js'
 
-/** `struct tcp_info`, in words of 4 bytes. Linux only ever adds behind them. */
+/** `struct tcp_info` as 32-bit words. Linux only ever appends fields. */
 const words = new Uint32Array(38)
 const bytes = new Uint8Array(words.buffer)
 
-/** Returns a negated errno if the system does not tell: -EOPNOTSUPP for a Unix socket. */
+/** Returns a negative number if unavailable: -EOPNOTSUPP for a Unix socket. */
 function tcpInfo(fd: number) {
   const size = binding.readOption(fd, 'TCP_INFO', bytes)
   if (size < bytes.length) return Math.min(size, -1)
   return {
-    /** Milliseconds since data was last sent, since it last came, and since the client last acknowledged any. */
+    /**
+     * Milliseconds since data was last sent, data was last received, and an ACK was last received.
+     */
     sent: words[11] as number,
     received: words[13] as number,
     acknowledged: words[14] as number,
-    /** In microseconds. The usual round trip contains delays of the acknowledgement. */
+    /** tcpi_min_rtt, in microseconds. The smoothed RTT would include delayed ACKs. */
     shortestRoundTrip: words[37] as number,
   }
 }
 
-/** How many milliseconds ago data was last sent on a connection, and last came. Negative if the system does not tell. */
+/** Milliseconds since data was last sent and last received. Negative if unknown. */
 export function tcpAges(fd: number): { sent: number; received: number } {
   const info = tcpInfo(fd)
   return typeof info === 'number' ? { sent: info, received: info } : info
 }
 
-/** A shorter round trip, in microseconds, stays within a data centre. The way to a browser takes longer. */
+/** A shorter round trip means the same data center; a browser is further away. */
 const nearIs = 3_000
 
-/** Whether the other side is on this machine or near by, as a proxy is. False if the system does not tell. */
+/**
+ * Whether the peer is on this machine or the local network, like a reverse proxy. False if unknown.
+ */
 export function isNear(fd: number): boolean {
   const info = tcpInfo(fd)
-  // A Unix socket has no such data.
+  // A Unix socket is always local.
   if (typeof info === 'number') return info === negated('EOPNOTSUPP')
   return info.shortestRoundTrip < nearIs
 }
 
 /**
- * A client that ends its side after so many milliseconds without a word has given up. One that ends it with its request waits
- * for the answer; its end comes 200 ms and a few round trips later if the network has lost it once.
+ * A client whose FIN comes this long after its last data has given up. One that half-closes with
+ * its request is still waiting; if that FIN is lost once, it arrives 200 ms and a few round trips
+ * later.
  */
 const givesUpAfter = 220
 
-/** Whether a client that has ended its side has given up. Ask before anything is sent to it. False if the system does not tell. */
+/**
+ * Whether a client that has half-closed has given up. Call it before sending anything. False if
+ * unknown.
+ */
 export function hasGivenUp(fd: number): boolean {
   const info = tcpInfo(fd)
   if (typeof info === 'number') return false
-  // The end acknowledges too, and no other acknowledgement follows it until we have sent something.
+  // The FIN carries an ACK, and no other ACK follows until we send data.
   const silence = info.received - info.acknowledged
   return silence - (3 * info.shortestRoundTrip) / 1_000 > givesUpAfter
 }

@@ -1,21 +1,25 @@
-/** Tells when a descriptor becomes readable. Used for listeners and for the status pipes of kids. */
+/**
+ * Calls back when a descriptor becomes readable. Used for listeners and for the pipes between
+ * parent and kids.
+ */
 
 import { binding, type WatchHandle } from './binding.js'
 import { orThrow } from './errno.js'
 
 /**
- * Called in every turn of the event loop in which the descriptor is readable (a connection waits, bytes, end of file),
- * until the watch is stopped. `status` is 0 or a negated errno. After an errno (-EBADF: the poller reports an error) the
- * watch has stopped.
+ * Called in every event loop turn in which the descriptor is readable (a pending connection, data
+ * or EOF), until the watch is stopped. `status` is 0 or a negated errno. An errno, such as -EBADF
+ * for a poll error, stops the watch.
  */
 export type OnReadable = (status: number) => void
 
 /**
- * A level-triggered watch, which begins stopped. A started watch keeps the process alive, unless `unref` was called.
+ * A level-triggered watch, initially stopped. A started watch keeps the process alive unless it is
+ * unref'd.
  *
- * Close the watch before its descriptor: nothing else ends it. Other processes may keep the open file alive, and then the poller keeps its entry.
- * Use only one watch for a descriptor. If a second one is closed, the first loses the poller's entry. If a watch is closed
- * late, another file that has the same number by then loses its entry.
+ * Close the watch before its descriptor. If other processes keep the file open, epoll would keep
+ * its entry; and a watch that is closed late removes the entry of whichever file has that number by
+ * then. Use one watch per descriptor, because closing a second one removes the first one's entry.
  */
 export class Watch {
   readonly fd: number
@@ -24,8 +28,9 @@ export class Watch {
   #started = false
 
   /**
-   * Makes the descriptor non-blocking. If `onReadable` throws, that is an uncaught exception.
-   * @throws SystemError: EEXIST if a stream of Node.js already reads it, EPERM for a plain file, EBADF
+   * Makes the descriptor non-blocking. An exception in `onReadable` is uncaught.
+   * @throws SystemError: EEXIST if a Node.js stream is already reading it, EPERM for a regular
+   * file, EBADF
    */
   constructor(fd: number, onReadable: OnReadable) {
     this.fd = fd
@@ -39,14 +44,13 @@ export class Watch {
     )
   }
 
-  /** Whether the watch is started. */
   get started(): boolean {
     return this.#started
   }
 
   /**
-   * Starts the watch. Does nothing if it is started or closed. @throws SystemError: EEXIST if another watch has the
-   * descriptor
+   * Does nothing if the watch is already started or closed.
+   * @throws SystemError: EEXIST if the descriptor has another watch
    */
   start(): void {
     if (this.#started || this.#handle === undefined) return
@@ -54,14 +58,14 @@ export class Watch {
     this.#started = true
   }
 
-  /** Stops the watch: no more calls come. Does nothing if it is stopped or closed. */
+  /** No callback runs after this. Does nothing if the watch is already stopped or closed. */
   stop(): void {
     if (!this.#started || this.#handle === undefined) return
     this.#started = false
     binding.watchStop(this.#handle)
   }
 
-  /** Stops the watch for good. The descriptor stays open and belongs to the caller. May be called again. */
+  /** Releases the watch. The descriptor stays open and belongs to the caller. Idempotent. */
   close(): void {
     if (this.#handle === undefined) return
     binding.watchClose(this.#handle)
@@ -69,7 +73,7 @@ export class Watch {
     this.#started = false
   }
 
-  /** Lets the process end although the watch is started. */
+  /** Lets the process exit while the watch is started. */
   unref(): this {
     if (this.#handle !== undefined) binding.watchUnref(this.#handle)
     return this

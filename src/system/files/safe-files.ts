@@ -1,18 +1,22 @@
-/** Opens files for a privileged parent in places where other users may have put a file: no links, only regular files. */
+/**
+ * Opens files safely for a privileged parent in directories that other users can write to: regular
+ * files only, and no links.
+ */
 
 import { accessSync, closeSync, constants, fstatSync, lstatSync, openSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { UsageError } from '../../errors.js'
 
 /**
- * Opens a file for a parent that may be root. The path must not end in a symbolic link, and the file must be a regular one
- * with only one name. Otherwise another user could make root write to a file of their choice. Close-on-exec, as every file
- * that Node.js opens.
- * @param what the file in the sentence, such as 'logFile /var/log/p.log'
+ * Opens a file for a parent that may be root. The path must not be a symbolic link, and the file
+ * must be regular and have no other hard link. Otherwise another user could make root write to a
+ * file of their choice. Close-on-exec, like every file that Node.js opens.
+ * @param description names the file in errors, such as 'logFile /var/log/p.log'
  * @throws UsageError with the reason
  */
 export function openSafely(path: string, flags: number, what: string): number {
-  // Non-blocking, because a FIFO would wait for ever for a reader. It changes nothing for regular files.
+  // O_NONBLOCK, because opening a FIFO would wait forever for a reader. It has no effect on regular
+  // files.
   const safe = constants.O_NOFOLLOW | constants.O_NONBLOCK
   let fd: number
   try {
@@ -40,10 +44,10 @@ export function checkSafely(path: string, what: string): void {
   closeSync(openSafely(path, constants.O_WRONLY, what))
 }
 
-/** The most common reasons, in words. */
+/** Messages for the most common errnos. */
 const reasons: Readonly<Record<string, string>> = {
   ELOOP: 'it is a symbolic link',
-  // The same on FreeBSD.
+  // FreeBSD's errno for O_NOFOLLOW.
   EMLINK: 'it is a symbolic link',
   EISDIR: 'it is a directory',
   // A FIFO without a reader, or a socket.
@@ -55,7 +59,7 @@ const reasons: Readonly<Record<string, string>> = {
   EROFS: 'its file system is read-only',
 }
 
-/** What is said of a file that the system refuses. */
+/** Creates the error for a file that cannot be opened. */
 function refusal(what: string, error: unknown): UsageError {
   const { code = 'unknown reason' } = error as NodeJS.ErrnoException
   return new UsageError(`${what} cannot be used: ${reasons[code] ?? code}`)

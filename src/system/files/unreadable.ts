@@ -1,10 +1,10 @@
-/** Says why a file that a user has named cannot be read. */
+/** Explains why a file that the user specified cannot be read. */
 
 import { accessSync, constants, statSync } from 'node:fs'
 
 export const isDirectory = 'is a directory'
 
-/** The most common reasons by errno, in words that follow the name of the file. */
+/** Messages for the most common errnos, phrased to follow the file name. */
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'does not exist',
   ENOTDIR: 'does not exist',
@@ -13,12 +13,15 @@ const reasons: Readonly<Record<string, string>> = {
   ELOOP: 'is a symbolic link loop',
 }
 
-/** The reason for an errno, in words that follow the name of the file. */
+/** The message for an errno, phrased to follow the file name. */
 export function whyUnread(code: string): string {
   return reasons[code] ?? `cannot be read: ${code}`
 }
 
-/** The same for a file as it is now; undefined if it can be read. Does not open it, because a FIFO can be read only once. */
+/**
+ * Checks a file and returns such a message, or undefined if it is readable. Does not open it,
+ * because a FIFO can be read only once.
+ */
 export function whyUnreadable(path: string): string | undefined {
   try {
     accessSync(path, constants.R_OK)

@@ -1,33 +1,36 @@
-/** Finds users and groups of this system by name or number. Used for the kids' user and for the owner of a Unix socket. */
+/** Looks up users and groups by name or id, for the kids' user and the owner of a Unix socket. */
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
-/** How long, in milliseconds, a directory service may take to answer. A dead one must not keep a server from starting. */
+/** Timeout for a directory service such as LDAP, so that a dead one cannot block startup. */
 const directoryTimeout = 5_000
-/** Where the system's own programs are. The PATH that root was started with does not count. */
+/** A fixed PATH for the lookup tools, because root's own PATH is not trusted. */
 const systemPath = '/usr/bin:/bin:/usr/sbin:/sbin:/run/current-system/sw/bin'
 
-/** The questions to the system. Tests use a made-up one. */
+/** Access to the system's user database. Tests substitute a fake. */
 export interface Accounts {
-  /** The user and group of this process. */
+  /** The effective user and group of this process. */
   readonly uid: number
   readonly gid: number
-  /** Returns a text file under /etc, or an empty string if it cannot be read. */
+  /** Returns a file under /etc, or an empty string if it cannot be read. */
   file(name: 'passwd' | 'group'): string
-  /** Returns the output of a program, or an empty string if it does not exist or fails. May block for some seconds. */
+  /**
+   * Runs a program and returns its output, or an empty string if it is missing or fails. May block
+   * for a few seconds.
+   */
   ask(program: string, ...args: string[]): string
 }
 
-/** A user, from the passwd file or from a program that knows users of other places. */
+/** A user from /etc/passwd or a directory service. */
 export type Account = NonNullable<ReturnType<typeof parseAccount>>
 
-/** Finds a user by name or number; undefined if the system knows none. */
+/** Finds a user by name or uid; undefined if there is none. */
 export function findUser(user: string | number, accounts: Accounts): Account | undefined {
   const local = parseAccount(find(accounts.file('passwd'), user), true)
   if (local !== undefined || !canBeAsked(user)) return local
   const key = String(user)
-  // macOS prints more fields, but the first and the last ones are the same.
+  // macOS prints more fields, but the first and last ones are the same.
   const line =
     process.platform === 'darwin'
       ? accounts.ask('id', '-P', key)
@@ -35,14 +38,14 @@ export function findUser(user: string | number, accounts: Accounts): Account | u
   return parseAccount(line.trim().split(':'), false)
 }
 
-/** Finds the number of a group by its name; undefined if the system knows none. */
+/** Finds a gid by group name; undefined if there is none. */
 export function findGroup(name: string, accounts: Accounts): number | undefined {
   const local = parseId(find(accounts.file('group'), name)?.[2])
   if (local !== undefined || !canBeAsked(name)) return local
   return parseId(accounts.ask('getent', 'group', name).trim().split(':')[2])
 }
 
-/** The groups of a user, without the user's own group. */
+/** A user's supplementary groups. */
 export function furtherGroupsOf({ name, gid, isLocal }: Account, accounts: Accounts): number[] {
   if (isLocal) {
     return rows(accounts.file('group'))
@@ -55,13 +58,14 @@ export function furtherGroupsOf({ name, gid, isLocal }: Account, accounts: Accou
       .trim()
       .split(/\s+/)
       .flatMap((text) => parseId(text) ?? [])
-      // The output includes the user's own group, but kids may get another one instead.
+      // The output includes the user's primary group, but kids may be given another one.
       .filter((each) => each !== gid)
   )
 }
 
 /**
- * Parses the number of a user or group. Returns undefined for other texts, and for 2^32 - 1, which is -1 and means no user.
+ * Parses a uid or gid. Returns undefined for anything else, including 2^32 - 1, which is -1 and
+ * means "no user".
  */
 export function parseId(text: string | undefined): number | undefined {
   if (text === undefined || !/^\d{1,10}$/.test(text)) return undefined
@@ -69,7 +73,7 @@ export function parseId(text: string | undefined): number | undefined {
   return number < 2 ** 32 - 1 ? number : undefined
 }
 
-/** The users and groups of this system. */
+/** The real user database. */
 export function systemAccounts(): Accounts {
   return {
     uid: process.geteuid?.() ?? -1,
@@ -78,7 +82,8 @@ export function systemAccounts(): Accounts {
       try {
         return readFileSync(`/etc/${name}`, 'utf8')
       } catch {
-        // Some systems and containers have no such file. Then use the number, or ask a program.
+        // Some systems and containers have no such file. The caller falls back to the id or to a
+        // lookup tool.
         return ''
       }
     },
@@ -97,12 +102,18 @@ export function systemAccounts(): Accounts {
   }
 }
 
-/** Whether a program can be asked for this name. Some names look like an option, or like a number that is too large. */
+/**
+ * Whether the key is safe to pass to a lookup tool, which would misread a name that looks like an
+ * option or an overlarge id.
+ */
 function canBeAsked(key: string | number): boolean {
   return typeof key === 'number' || !/^(-|\d+$)/.test(key)
 }
 
-/** `isLocal`: the user is in the passwd file. Other users, for instance of LDAP, are found only by programs. */
+/**
+ * `isLocal`: the user is in /etc/passwd. Others, such as LDAP users, are found only by lookup
+ * tools.
+ */
 function parseAccount(fields: readonly string[] | undefined, isLocal: boolean) {
   if (fields === undefined || fields.length < 7) return undefined
   const [name = '', , uidText, gidText] = fields
@@ -112,7 +123,7 @@ function parseAccount(fields: readonly string[] | undefined, isLocal: boolean) {
   return { uid, gid, name, home, shell: fields.at(-1) || undefined, isLocal }
 }
 
-/** Finds a line by name or number. Both files have the name first and the number third. */
+/** Finds an entry by name or id. In both files the name is the first field and the id the third. */
 function find(text: string, key: string | number): readonly string[] | undefined {
   return rows(text).find((fields) =>
     typeof key === 'number' ? parseId(fields[2]) === key : fields[0] === key,
@@ -120,7 +131,7 @@ function find(text: string, key: string | number): readonly string[] | undefined
 }
 
 function rows(text: string): string[][] {
-  // NIS adds lines of its own, which begin with a plus or a minus.
+  // Skip comments, and NIS lines, which start with a plus or a minus.
   return text
     .split('\n')
     .filter((line) => /^[^#+-]/.test(line))

@@ -1,12 +1,12 @@
-/** The control groups of this process: what they say of memory and of processor time. Only Linux has them. */
+/** Finds this process's cgroups and its CPU quota. Linux only. */
 
 import { availableParallelism } from 'node:os'
 import { readOrEmpty } from './proc.js'
 
 /**
- * The folders of the groups that limit this process, from its own one up to the root. Both versions of control groups have them.
- * In a container the path may be that of the host. Then most of these folders do not exist, and the root is the container's own.
- * `root` is another place for /proc and /sys.
+ * The directories of the cgroups (v1 or v2) that limit this process, from its own up to the root.
+ * In a container the path may be the host's; then most of them do not exist, and the root is the
+ * container's cgroup. `root` is a prefix for /proc and /sys.
  */
 export function groupFolders(controller: 'memory' | 'cpu', root = ''): string[] {
   const groups = readOrEmpty(`${root}/proc/self/cgroup`)
@@ -20,12 +20,12 @@ export function groupFolders(controller: 'memory' | 'cpu', root = ''): string[] 
     .map((length) => [top, ...names.slice(0, length)].join('/'))
 }
 
-/** How many cores this process may use: those of the machine, or fewer by a quota, which Node.js 20 does not know. */
+/** How many CPUs this process may use, including a cgroup quota, which Node.js 20 ignores. */
 export function usableCores(root = ''): number {
   return Math.ceil(coresOfQuota(root))
 }
 
-/** The same with its fraction: a quota may be half a core. */
+/** Like `usableCpus`, but not rounded up: a quota may be half a CPU. */
 export function coresOfQuota(root = ''): number {
   const quotas = groupFolders('cpu', root).map((folder) => {
     const [quota, period] = readOrEmpty(`${folder}/cpu.max`).split(' ')

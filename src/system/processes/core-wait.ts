@@ -1,9 +1,15 @@
-/** Tells how long a process has waited for a core: to tell an app that blocks, or a kid that hangs, from a busy machine. */
+/**
+ * Measures how long a process has waited for a CPU, to distinguish a blocked event loop from a
+ * loaded machine.
+ */
 
 import { openSync, readSync } from 'node:fs'
 import { readOrEmpty } from './proc.js'
 
-/** `CPU time, waiting time, time slices`, the first two in nanoseconds, for the main thread. Linux only. */
+/**
+ * Holds the main thread's run time and wait time in nanoseconds, and its number of time slices.
+ * Linux only.
+ */
 const file = '/proc/self/schedstat'
 
 export class CoreWait {
@@ -11,21 +17,21 @@ export class CoreWait {
   readonly #text = Buffer.alloc(64)
 
   /**
-   * For how many milliseconds in all the main thread was ready to run while others had the cores. Always 0 if the system
-   * does not say. Never throws.
+   * Total milliseconds that the main thread has spent in the run queue. Always 0 if unknown. Never
+   * throws.
    */
   get total(): number {
-    // Opened on first use: many kids never ask.
+    // Opened lazily, because many kids never need it.
     this.#fd ??= open()
     if (this.#fd < 0) return 0
     try {
-      // An app may have closed the descriptor, and its number may be a connection's now. A read at a position takes nothing
-      // from a connection.
+      // The app may have closed the descriptor, and a connection may have its number now. A
+      // positional read fails on a socket instead of consuming data.
       const size = readSync(this.#fd, this.#text, 0, this.#text.length, 0)
       const nanoseconds = Number(this.#text.toString('latin1', 0, size).split(' ')[1])
       if (nanoseconds >= 0) return nanoseconds / 1e6
     } catch {
-      // As below: the file is gone for good.
+      // Fall through and stop using the file.
     }
     this.#fd = -1
     return 0
@@ -33,8 +39,8 @@ export class CoreWait {
 }
 
 /**
- * For how many milliseconds the main thread of a process has run, and has waited for a core, since its start. A wait counts once it
- * is over. undefined if the system does not say.
+ * Milliseconds that a process's main thread has run and waited for a CPU. A wait counts only once
+ * it is over. Undefined if unknown.
  */
 export function coreTimesOf(pid: number | 'self'): { ran: number; waited: number } | undefined {
   const [ran, waited] = readOrEmpty(`/proc/${pid}/schedstat`).split(' ').map(Number)

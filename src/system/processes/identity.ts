@@ -1,4 +1,4 @@
-/** Finds the user and group that kids run as, from the options `user` and `group`. Used at the start and at every spawn. */
+/** Resolves the options `user` and `group` to the credentials that kids run with. */
 
 import { refuseIf, UsageError } from '../../errors.js'
 import type { Options } from '../../options/registry.js'
@@ -8,32 +8,36 @@ import { type Accounts, findGroup, findUser, furtherGroupsOf, systemAccounts } f
 export interface Identity {
   readonly uid: number
   readonly gid: number
-  /** All groups of the kids, `gid` first, as initgroups(3) sets them. Empty if nothing changes. */
+  /**
+   * All groups of the kids, `gid` first, as initgroups(3) would set them. Empty if the user does
+   * not change.
+   */
   readonly groups: readonly number[]
-  /** undefined if the system has no name for the number. */
+  /** Undefined if the uid has no name. */
   readonly name: string | undefined
   readonly home: string
   readonly shell: string | undefined
-  /** Whether this is another user than the parent's. Then kids must give up the parent's rights. */
+  /** Whether the user differs from the parent's, so that kids must drop privileges. */
   readonly changes: boolean
 }
 
-/** The options for the user of the kids. Names were not looked up yet. */
+/** The options for the kids' user, before name lookup. */
 export type IdentityOptions = Partial<Pick<Options, 'user' | 'group'>>
 
 const known = new WeakMap<object, Identity | undefined>()
 
 /**
- * The user that kids run as; undefined without `user`. Looked up once for each options object. A reload makes a new object,
- * so it asks the system again.
- * @throws UsageError if there is no such user or group, if it is root, or if this process may not become that user
+ * The user that kids run as; undefined without `user`. Cached per options object, so each reload
+ * looks it up again.
+ * @throws UsageError if the user or group is unknown, is root, or is one that this process may not
+ * switch to
  */
 export function identityOf(options: IdentityOptions): Identity | undefined {
   if (!known.has(options)) known.set(options, lookUpIdentity(options, systemAccounts()))
   return known.get(options)
 }
 
-/** A warning for the start of the server if kids run as root; undefined if they do not. */
+/** A startup warning if kids run as root; otherwise undefined. */
 export function identityWarning(
   { user }: IdentityOptions,
   uid = process.geteuid?.(),
@@ -42,7 +46,7 @@ export function identityWarning(
   return 'kids run as root, like their parent: set user to serve connections without root privileges'
 }
 
-/** As `identityOf`, but asks `accounts`. */
+/** Like `identityOf`, but uncached and against the given database. */
 export function lookUpIdentity(
   { user, group }: IdentityOptions,
   accounts: Accounts,

@@ -1,4 +1,7 @@
-/** Holds the files open that kids are started from, so that a kid fits its parent whatever lies on disk by then. */
+/**
+ * Keeps the files that kids start from open, so that kids match their parent's version even after a
+ * deploy replaces those files.
+ */
 
 import { existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { PreforkdError, SystemError } from '../../errors.js'
@@ -9,17 +12,22 @@ import { orThrow } from '../errno.js'
 import { nativeFile, programFd } from '../native-files.js'
 
 /**
- * Where these files stand behind the other descriptors of a new process. The first three are for our own kids, which find the
- * second and the third by the first (native-files.ts).
+ * The offsets of these files after a new process's other descriptors. The first three are for
+ * Node.js kids, which find the second and third relative to the first (native-files.ts).
  */
 export const places = { program: 0, addon: 1, launcher: 2, node: 3 } as const
 
-/** Their descriptors, in the order of `places`; none if a program cannot be run by its descriptor. Then it is by its path. */
+/**
+ * The descriptors, in the order of `kidFileOffsets`. Empty if programs must be run by path instead.
+ */
 export type KidFiles = readonly number[]
 
-/** Opens them. Call this before the first kid is started. @throws SystemError, UsageError */
+/**
+ * Opens the files. Call it before the first kid is spawned.
+ * @throws SystemError, UsageError
+ */
 export function openKidFiles(): KidFiles {
-  // Yarn's Plug'n'Play finds programs by their names only, and never replaces their files.
+  // Yarn Plug'n'Play resolves modules only by path, and never replaces their files.
   if (!existsSync('/proc/self/fd') || process.versions.pnp !== undefined) return []
   const files: number[] = []
   try {
@@ -36,12 +44,12 @@ export function openKidFiles(): KidFiles {
   }
 }
 
-/** Closes them, when no kid is started any more. */
+/** Call this when no more kids will be spawned. */
 export function closeKidFiles(files: KidFiles): void {
   for (const fd of files) close(fd)
 }
 
-/** The path of a descriptor in the process that opens or executes it. */
+/** The path through which a process can open or execute one of its own descriptors. */
 export function pathOfDescriptor(fd: number): string {
   return `/proc/self/fd/${fd}`
 }
@@ -55,15 +63,18 @@ export function leaveKidFiles(launches: boolean, mayFork = false): void {
   }
 }
 
-/** A copy, because some tools write a new release into the old file, which would change an open one too. */
+/**
+ * Copies the file into a memfd, because some deploy tools overwrite files in place, which would
+ * change an open file too.
+ */
 function copyInMemory(path: string): number {
   const text = readFileSync(path)
   const fd = openMemoryFile()
-  // A sandbox may refuse it.
+  // A sandbox may deny memfd_create.
   if (fd === undefined) return openSync(path, 'r')
   try {
     writeFileSync(fd, text)
-    // All kids have this descriptor, and those of other users may be hostile.
+    // All kids share this descriptor, and those of another user are untrusted.
     orThrow(binding.seal(fd), 'fcntl', path)
     return fd
   } catch (error) {

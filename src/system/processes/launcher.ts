@@ -1,39 +1,46 @@
-/** Finds the launcher, which turns into the kid, and makes its arguments. Used by the parent for every spawn. */
+/**
+ * Locates the launcher (src/native/launch.c) and builds its arguments and environment for each
+ * spawn.
+ */
 
 import { accessSync, constants, statSync } from 'node:fs'
 import { SystemError } from '../../errors.js'
 import { nativeFile } from '../native-files.js'
 import type { Identity } from './identity.js'
 
-/** How a program starts, apart from its environment. */
+/** How to start a program, apart from its environment. */
 export interface Launch {
-  /** How many descriptors the program keeps, from 0 on. All others are closed. */
+  /** How many descriptors the program keeps, counted from 0. All others are closed. */
   readonly descriptors: number
-  /** Whether the next descriptor is the program itself. */
+  /** Whether the next descriptor is the executable. */
   readonly isOpen?: boolean
-  /** undefined: the parent's. */
+  /** Undefined keeps the parent's. */
   readonly umask: number | undefined
   readonly chdir: string | undefined
-  /** Files that the program will read. If its user may not read one, the launcher says so before the program starts. */
+  /**
+   * Files that the program will read. The launcher fails with a clear error if its user cannot read
+   * one.
+   */
   readonly reads: readonly string[]
-  /** undefined: the parent's user. */
+  /** Undefined keeps the parent's user. */
   readonly identity: Identity | undefined
-  /** Refuse system calls that no kid needs, where the system can. Only with an identity. */
+  /** Install the seccomp filter, where supported. Needs an identity. */
   readonly seccomp?: boolean
 }
 
 let found: string | undefined
 
 /**
- * The path of the launcher. Call this before anything is opened: if it throws, no kid is at fault.
- * @throws SystemError, UsageError: one sentence that says what to do
+ * The path of the launcher. Call it before opening anything, so that a failure is not blamed on a
+ * kid.
+ * @throws SystemError, UsageError with a remedy
  */
 export function findLauncher(): string {
   found ??= executable(nativeFile('launch'))
   return found
 }
 
-/** Archives and build artifacts often lose the modes of files. */
+/** Archives and build artifacts often lose file modes. */
 function executable(path: string): string {
   try {
     accessSync(path, constants.X_OK)
@@ -48,14 +55,14 @@ function executable(path: string): string {
   }
 }
 
-/** What a shell takes as it is. */
+/** Matches quoted and escaped parts of a shell command. */
 const quoted = /'[^']*'|"(?:\\.|[^"\\])*"|\\./gs
-/** What stands between several commands. */
+/** Matches the separators between shell commands. */
 const between = /[;|\n]|(?<![<>])&/
 
 /**
- * Splits a command into program and arguments. A string is a line for the shell, which then turns into the program. If there
- * are several, it stays: `exec` would run only the first.
+ * Splits a command into program and arguments. A string is run by the shell with `exec`, unless it
+ * holds several commands, of which `exec` would run only the first.
  */
 export function wordsOf(command: string | readonly string[]): [string, readonly string[]] {
   if (typeof command === 'string') return ['/bin/sh', ['-c', inPlaceOfShell(command)]]
@@ -63,7 +70,7 @@ export function wordsOf(command: string | readonly string[]): [string, readonly 
   return [program, args]
 }
 
-/** `exec` takes no variables before the program, but `env` does. Many write the `exec` themselves. */
+/** Prefixes `exec`, unless the user already has. Leading variable assignments need `exec env`. */
 function inPlaceOfShell(line: string): string {
   if (between.test(line.replace(quoted, 'x'))) return line
   const own = line.replace(/^\s*exec\s+/, '')
@@ -71,15 +78,14 @@ function inPlaceOfShell(line: string): string {
 }
 
 /**
- * The launcher's environment if the program is to have `env`. The launcher starts with the rights of the parent. With a colon
- * before its name, no variable has an effect on it, as LD_PRELOAD would. It removes the colons when it has no such rights
- * any more.
+ * Prefixes each variable with a colon, so that none, such as LD_PRELOAD, affects the launcher while
+ * it has the parent's privileges. The launcher strips the colons after dropping them.
  */
 export function launchEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).map(([name, value]) => [`:${name}`, value]))
 }
 
-/** The launcher's arguments for a program, in the form that src/native/launch.c reads. */
+/** The launcher's arguments for a program, as src/native/launch.c parses them. */
 export function launchArguments(
   { descriptors, isOpen, umask, chdir, reads, identity, seccomp }: Launch,
   program: string,
@@ -94,7 +100,8 @@ export function launchArguments(
   if (identity?.changes) {
     words.push('-u', String(identity.uid), '-g', String(identity.gid))
     words.push('-G', identity.groups.join(','))
-    // Another user may not be allowed into every directory that root can enter. So the launcher checks the files.
+    // Another user may not be able to enter every directory that root can, so the launcher checks
+    // the files.
     for (const file of reads) words.push('-r', file)
   }
   return [...words, '--', program, ...args]

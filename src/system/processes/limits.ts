@@ -1,4 +1,4 @@
-/** Compares the limit of open descriptors with what the options may need. Used once, when the server starts. */
+/** Compares the open file limit with the number of descriptors that the options may need. */
 
 import { SystemError } from '../../errors.js'
 import { binding, orWithout } from '../binding.js'
@@ -6,27 +6,35 @@ import { binding, orWithout } from '../binding.js'
 export const { descriptorLimit } = binding
 
 /*
- * Nothing here raises a limit. When Node.js starts, it sets its soft limit of descriptors to the hard one, and all kids
- * inherit that. (Seen: started under `ulimit -Sn 256`, Node.js and its kids have the hard limit of 20000.) If that is not
- * enough, only the user who starts preforkd can raise it.
+ * Nothing here raises the limit. Node.js raises its soft limit to the hard one at startup, and kids
+ * inherit that. (Under `ulimit -Sn 256`, parent and kids had the hard limit of 20000.) Only the
+ * user who starts preforkd can raise it further.
  */
 
 /**
- * Descriptors that a kid costs the parent: its two pipes, those of its standard output and error, and its handle. With an
- * access log there is one pipe more, with messages there are two.
+ * The parent's descriptors per kid: command and status pipes, stdout, stderr and the pidfd. An
+ * access log adds one, and messages add two.
  */
 const perKidAtLeast = 6
 
-/** Descriptors of the parent itself: 20 of Node.js, the log, the pid file, and 6 while it spawns a kid. */
+/** The parent's own descriptors: 20 for Node.js, the log, the pid file, and 6 during a spawn. */
 const ofParent = 40
 
-/** Descriptors of a kid itself: 16 of Node.js, 0 to 2, its two pipes, and a few for files that the handler loads. */
+/**
+ * A kid's own descriptors: 16 for Node.js, stdio, its two pipes, and a few for loading the handler.
+ */
 const ofKid = 32
 
-/** With fewer descriptors, a server of one kid does not come up, or `preforkd ctl` gets no answer (measured). */
+/**
+ * Measured: with fewer descriptors, a one-kid server does not start, or `preforkd ctl` gets no
+ * response.
+ */
 const least = { server: 36, ctl: 21 } as const
 
-/** Refuses what would fail somewhere on the way, with words that do not help. @throws SystemError */
+/**
+ * Fails early, instead of later with an obscure error.
+ * @throws SystemError
+ */
 export function refuseTooFewDescriptors(what: keyof typeof least): void {
   const limit = orWithout(descriptorLimit, Number.POSITIVE_INFINITY)
   if (limit >= least[what]) return
@@ -37,7 +45,7 @@ export function refuseTooFewDescriptors(what: keyof typeof least): void {
   )
 }
 
-/** The options that decide how many descriptors are needed. */
+/** The options that determine how many descriptors are needed. */
 export interface Demand {
   readonly maxKids: number
   readonly slots: number
@@ -47,7 +55,7 @@ export interface Demand {
   readonly messages?: 'on' | 'off'
 }
 
-/** A warning for the start of the server if the pool may run out of descriptors; undefined if it will not. */
+/** A startup warning if the pool may run out of descriptors; otherwise undefined. */
 export function descriptorsWarning(
   { maxKids, slots, listen, accessLog, watch, messages }: Demand,
   limit = descriptorLimit(),
@@ -66,10 +74,10 @@ export function descriptorsWarning(
   return undefined
 }
 
-/** The part of the limit that is left to the app: files, connections to databases. */
+/** The share of the limit that is reserved for the app's files and database connections. */
 const forApp = 0.25
 
-/** For how many connections a kid has descriptors. */
+/** How many connections fit within a kid's descriptor limit. */
 export function connectionsThatFit(listeners: number, limit = descriptorLimit()): number {
   return Math.max(1, Math.floor(limit * (1 - forApp)) - ofKid - listeners)
 }

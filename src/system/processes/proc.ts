@@ -1,8 +1,8 @@
-/** Reads the files under /proc and /sys, in which Linux says what it knows of processes. */
+/** Reads files under /proc and /sys, treating missing or unreadable ones as empty. */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
-/** The text of such a file; empty if it has gone, if it may not be read, or if this is not Linux. */
+/** Returns an empty string if the file is gone or unreadable, or if this is not Linux. */
 export function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'latin1')
@@ -11,7 +11,7 @@ export function readOrEmpty(path: string): string {
   }
 }
 
-/** The names in such a folder; none if it has gone, if it may not be read, or if this is not Linux. */
+/** Returns an empty list if the directory is gone or unreadable, or if this is not Linux. */
 export function namesIn(folder: string): string[] {
   try {
     return readdirSync(folder)
@@ -20,14 +20,16 @@ export function namesIn(folder: string): string[] {
   }
 }
 
-/** What the descriptors of a process lead to, such as `socket:[4711]`; none as above. */
+/**
+ * A process's descriptors and their link targets, such as `socket:[4711]`. Empty if unavailable.
+ */
 export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target: string])[] {
   const folder = `/proc/${pid}/fd`
   return namesIn(folder).flatMap((fd) => {
     try {
       return [[Number(fd), readlinkSync(`${folder}/${fd}`)] as const]
     } catch {
-      // It was closed meanwhile, or was open for this list alone.
+      // Closed meanwhile, or it was the descriptor of this directory listing.
       return []
     }
   })

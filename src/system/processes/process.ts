@@ -1,4 +1,6 @@
-/** What a process asks the kernel for itself, and about others. Used by parent and kids. */
+/**
+ * Process attributes (prctl, scheduling) and facts about other processes. Used by parent and kids.
+ */
 
 import { constants } from 'node:os'
 import { binding } from '../binding.js'
@@ -6,12 +8,11 @@ import { negated, orThrow } from '../errno.js'
 import { readOrEmpty } from './proc.js'
 
 /**
- * Makes the kernel send `signal` to this process when the thread that spawned it ends. This is for stuck kids. Other kids
- * notice the parent's death by the end of file on their command pipe.
+ * Makes the kernel send `signal` to this process when the thread that spawned it exits. This is for
+ * blocked kids; others notice the parent's death as EOF on their command pipe.
  *
- * Call it after dropping privileges, because that clears it. Then compare `process.ppid`: if the parent died before this
- * call, no signal comes.
- * Only Linux can do this. Elsewhere, a stuck kid outlives its parent.
+ * Call it after dropping privileges, which clears it. Then check `process.ppid`, because no signal
+ * comes if the parent has already died. Linux only: elsewhere a blocked kid outlives its parent.
  * @throws SystemError (EINVAL)
  */
 export function setParentDeathSignal(signal: NodeJS.Signals): void {
@@ -25,9 +26,8 @@ export function clearParentDeathSignal(): void {
 }
 
 /**
- * From now on this process writes no core file, and no process of the same user can read or change its memory; root still
- * can. Each process must call this itself, because exec undoes it; so programs that it starts are not protected.
- * Only Linux can do this.
+ * Disables core dumps, and access to this process's memory by anyone but root. exec resets this, so
+ * each process must call it itself, and child programs are not protected. Linux only.
  * @throws SystemError (EINVAL)
  */
 export function forbidDump(): void {
@@ -35,39 +35,42 @@ export function forbidDump(): void {
 }
 
 /**
- * When this process wakes up, it lets the running process finish its turn (SCHED_BATCH). Programs that it starts inherit
- * that. Their share of the processor stays the same. Under load, each process then finds more work each time it runs: 4
- * kids x 8 slots with 32 clients in a closed loop on 2 cores make 11 % more connections a second, with a third less CPU in
- * the parent.
+ * Switches to SCHED_BATCH, so that this process does not preempt the running one when it wakes.
+ * Children inherit it, and the CPU share is unchanged. Under load, each process then finds more
+ * work per run: with 4 kids x 8 slots and 32 closed-loop clients on 2 CPUs, 11 % more connections
+ * per second and a third less CPU in the parent.
  *
- * Changes nothing if the process already has another policy, if the kernel refuses, or on systems other than Linux.
- * preforkd works without it.
+ * Only an optimization. Does nothing if the process has another policy, if the kernel refuses, or
+ * outside Linux.
  */
 export function yieldWhenWoken(): void {
   binding.scheduleAsBatch()
 }
 
-/** The pid of the process that traces process `pid`; undefined if there is none, or if the system does not tell. */
+/** The pid of a process's tracer; undefined if it has none or that is unknown. */
 export function tracerOf(pid: number): number | undefined {
   const tracer = /^TracerPid:\s+(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1]
   return Number(tracer) || undefined
 }
 
-/** The uid by which a process opens sockets; undefined if it has gone, or if the system does not tell. */
+/**
+ * A process's file system uid, which owns the sockets that it opens; undefined if it is gone or
+ * that is unknown.
+ */
 export function userOf(pid: number): number | undefined {
   const ids = /^Uid:\s+(?:\d+\s+){3}(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1]
   return ids === undefined ? undefined : Number(ids)
 }
 
 /**
- * Ends the process with `_exit`. `process.exit` waits for the threads of libuv's pool. If one of them is blocked in a write
- * that is never read, it would wait for ever.
+ * Calls `_exit`. `process.exit` joins libuv's thread pool, and would hang if a thread is blocked in
+ * a write that is never read.
  */
 export function exitAtOnce(code: number): never {
   return binding.exitAtOnce(code)
 }
 
-/** Throws for a failure, unless the system cannot do this at all. */
+/** Throws on failure, except for ENOTSUP. */
 function orUnable(result: number, doing: string, detail?: string): void {
   if (result !== negated('ENOTSUP')) orThrow(result, doing, detail)
 }

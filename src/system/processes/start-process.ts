@@ -1,19 +1,21 @@
-/** Starts processes, and signals them. All parts of a server use this rather than `spawn`, whose errors could end them. */
+/**
+ * Safe wrappers for spawning and signalling processes. Server code uses them instead of `spawn`,
+ * whose errors could crash it.
+ */
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { SystemError } from '../../errors.js'
 
 /*
- * What Node.js does if the system refuses something:
- *
- * - The child emits `error`: once if it could not be started, and again for each signal that it may not get (EPERM). An
- *   `error` that nobody hears ends this process.
- * - If descriptors are short, the child has no `stdio`, and pipes that Node.js was to open stay open for ever. So open them
- *   yourself, and pass descriptors.
- * - Until a failed start is reported, `kill` signals this process and its whole group.
+ * Pitfalls of node:child_process when the system refuses a call:
+ * - The child emits `error` if it cannot be spawned, and for each signal that fails with EPERM. An
+ *   unhandled `error` crashes this process.
+ * - On EMFILE the child has no `stdio`, and the pipes that Node.js created for it leak. So open
+ *   them yourself and pass descriptors.
+ * - Until a failed spawn is reported, `kill` signals this process and its whole group.
  */
 
-/** As `spawn`, but no `error` of the process ends this one. */
+/** Like `spawn`, but an `error` event cannot crash this process. */
 export function startProcess(
   program: string,
   args: readonly string[],
@@ -22,11 +24,11 @@ export function startProcess(
   return spawn(program, args, options).on('error', () => {})
 }
 
-/** Calls `tell` with the reason if the process could not be started: later, and never for a signal that was refused. */
+/** Calls `callback` asynchronously if the spawn failed, but never for a failed signal. */
 export function whenNotStarted(child: ChildProcess, tell: (why: Error) => void): void {
   child.once('error', (error: NodeJS.ErrnoException) => {
     if (child.pid !== undefined) return
-    // Its own words have no remedy.
+    // Node's own message for EMFILE has no remedy.
     tell(error.code === 'EMFILE' ? new SystemError('spawn', error.code) : error)
   })
 }

@@ -1,8 +1,8 @@
-/** Names the client of a connection, for logs and reports. */
+/** Formats the client of a connection for logs and reports. */
 
 import type { ConnectionEnds } from './connection-ends.js'
 
-/** Names the client of a connection that has no socket of Node.js. */
+/** Describes the client of a connection that has no `net.Socket`. */
 export function nameClient({ local, remote, credentials }: ConnectionEnds): string {
   if (local.family === 'unix') {
     const who = credentials === undefined ? '' : ` (uid ${credentials.uid})`
@@ -11,18 +11,24 @@ export function nameClient({ local, remote, credentials }: ConnectionEnds): stri
   return placeOf(remote.host, remote.port)
 }
 
-/** An address and its port in one word. */
+/** Formats `host:port`, with brackets around an IPv6 address. */
 export function placeOf(address: string, port: number): string {
   const host = plain(address)
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-/** A listener for IPv4 and IPv6 shows IPv4 clients as `::ffff:1.2.3.4`. Lists of addresses do not expect that form. */
+/**
+ * Strips the `::ffff:` prefix that a dual-stack listener gives IPv4 clients, which address lists do
+ * not expect.
+ */
 export function plain(host: string): string {
   return host.replace(/^::ffff:(?=\d+\.)/, '')
 }
 
-/** An abstract name on Linux begins with a zero byte and may contain more. An environment variable cannot hold one. */
+/**
+ * Replaces the NUL bytes of a Linux abstract socket name with `@`. An environment variable cannot
+ * hold a NUL.
+ */
 export function visible(path: string): string {
   return path.replaceAll('\0', '@')
 }

@@ -1,4 +1,4 @@
-/** Asks the kernel for both addresses of an accepted connection. Used if no socket of Node.js is made from it. */
+/** Reads the local and remote address of an accepted descriptor that has no `net.Socket`. */
 
 import { binding } from '../binding.js'
 import { errnoName, orThrow } from '../errno.js'
@@ -6,7 +6,7 @@ import { errnoName, orThrow } from '../errno.js'
 export type ConnectionEnds = Exclude<ReturnType<typeof connectionEnds>, 'gone'>
 
 /**
- * Returns both ends of a connection, or `gone` if the client has already reset it. Then its address is no longer known.
+ * Returns both addresses, or `gone` if the client has reset the connection and its address is lost.
  * @throws SystemError (EBADF, ENOTSOCK)
  */
 export function connectionEnds(fd: number) {
@@ -23,7 +23,10 @@ export function connectionEnds(fd: number) {
   }
 }
 
-/** The process of a Unix socket's client, and its user, at the time it connected. The pid is 0 if the system does not report it. */
+/**
+ * The pid, uid and gid of a Unix socket's client at connect time. The pid is 0 if the system does
+ * not report it.
+ */
 function peerCredentials(fd: number) {
   const found = binding.getPeerCredentials(fd)
   if (typeof found === 'number' && errnoName(found) === 'ENOTSUP') return undefined

@@ -1,4 +1,4 @@
-/** Says in one sentence why preforkd cannot listen on an address, and what to do. Used only by listeners. */
+/** Turns a failure to listen into a one-line error with the address, the cause and a remedy. */
 
 import { ListenError } from '../../errors.js'
 import {
@@ -7,12 +7,12 @@ import {
   type SocketAddress,
 } from '../../options/listen-address.js'
 
-/** They find the pid of a server of preforkd that has a port. */
+/** Features register functions here that find the pid of a preforkd server that holds a port. */
 export const whoKnowHolders: ((port: number) => number | undefined)[] = []
 
 type Sentences<Kind> = (address: Extract<ListenAddress, { kind: Kind }>) => Record<string, string>
 
-/** The longest path of a Unix socket. Linux has room for 108 bytes, other systems for 104; one is the final zero byte. */
+/** sun_path has 108 bytes on Linux and 104 elsewhere, including the trailing NUL. */
 const pathLimit = process.platform === 'linux' ? 107 : 103
 
 const forTcp: Sentences<'tcp'> = ({ host, port }) => ({
@@ -45,15 +45,15 @@ const forBoth: Record<string, string> = {
   ENOMEM: 'the system is low on memory; stop other processes or try again',
 }
 
-/** Makes a ListenError that names the address, the reason, and what to do. */
+/** Creates a ListenError that names the address and the reason. */
 export function cannotListen(address: ListenAddress, why: string, cause?: unknown): ListenError {
   const sentence = `cannot listen on ${formatListenAddress(address)}: ${why}`
   return new ListenError(sentence, cause === undefined ? {} : { cause })
 }
 
 /**
- * Makes the ListenError for a caught error, which becomes its cause.
- * @param call what was tried; the sentence names it if the error code is a rare one
+ * Wraps a caught error in a ListenError.
+ * @param call the operation, which the message names if the errno is an unusual one
  */
 export function listenFailure(address: SocketAddress, call: string, caught: unknown): ListenError {
   if (caught instanceof ListenError) return caught

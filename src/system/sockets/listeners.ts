@@ -1,4 +1,4 @@
-/** Measures, shuts and closes listening sockets. Used by the parent, which owns them. */
+/** Polls, shuts down and closes the listening sockets that the parent owns. */
 
 import type { SocketAddress } from '../../options/listen-address.js'
 import { binding } from '../binding.js'
@@ -12,60 +12,76 @@ export interface Listener {
   /** Close-on-exec and non-blocking. */
   readonly fd: number
   readonly name: string
-  /** Where the listener really listens: the host is numeric, and port 0 is replaced by the port that the system chose. */
+  /**
+   * The bound address: the host is numeric, and port 0 is replaced with the port that the system
+   * chose.
+   */
   readonly address: SocketAddress
-  /** Whether the length of the backlog can be read (TCP on Linux). If not, `waiting` says only 0 or 1. */
+  /**
+   * Whether the backlog length can be read (TCP on Linux). If not, `backlogLength` returns only 0
+   * or 1.
+   */
   readonly depthKnown: boolean
-  /** The file of a Unix socket, if we must unlink it. */
+  /** The file of a Unix socket, if we are responsible for unlinking it. */
   file: SocketFile | undefined
-  /** A new socket at the same path, because the file of this one has gone. Kids that start now get it instead. */
+  /**
+   * A new socket at the same path, opened because this one's file was deleted. New kids get it
+   * instead.
+   */
   successor?: Listener | undefined
-  /** The listener was handed in, and its owner goes on using it. So close it, but never unlink it or shut it down. */
+  /**
+   * Another process owns the listener and keeps using it, so close it but never unlink it or shut
+   * it down.
+   */
   readonly inherited: boolean
 }
 
 const EBADF = negated('EBADF')
 const EINVAL = negated('EINVAL')
 
-/** Unlinks the path of a Unix socket, if that is still the file that we made. */
+/** Unlinks a Unix socket's file, if it is still the one that we created. */
 function removeFile({ file, inherited }: Listener): void {
   try {
-    // An heir that has failed leaves the file to the parent that goes on.
+    // A new parent whose upgrade fails leaves the file to the old parent.
     if (file !== undefined && !inherited) unlinkIfSame(file)
   } catch {
-    // We may no longer write to the directory. The next start finds a stale file and replaces it.
+    // The directory may no longer be writable. The next start finds the stale file and replaces it.
   }
 }
 
-/** Closes a listener. */
+/** Removes the socket file, if any, and closes the descriptor. */
 export function closeListener(listener: Listener): void {
-  // While the descriptor is open, no other file can have the same inode number.
+  // Unlink first: while the socket is open, its inode number cannot be reused.
   removeFile(listener)
   close(listener.fd)
 }
 
 /**
- * Closes a listener for all processes, including busy kids that still hold its descriptor. Connections in its backlog are
- * reset (at a Unix socket only when the last kid has closed it), and new ones are refused. On systems other than Linux, and
- * if the owner of a handed-in listener goes on using it, this only does what `closeListener` does. Do not call it while
- * another parent shares the listener, which would stop accepting too.
+ * Closes a listener for all processes, including busy kids that still hold it. New connections are
+ * refused, and those in the backlog are reset (for a Unix socket, only when the last kid closes
+ * it). Outside Linux, and for an inherited listener, this is the same as `closeListener`. Do not
+ * call it while another parent shares the listener, which would stop accepting too.
  */
 export function retireListener(listener: Listener): void {
-  // Other systems refuse to shut it, with ENOTCONN. There the backlog lives until the last kid has closed its copy.
+  // On other systems the shutdown fails with ENOTCONN, and the backlog lives until the last kid
+  // closes its copy.
   shutListener(listener)
   closeListener(listener)
 }
 
-/** Refuses clients from now on, but keeps the socket, which kids have too. At the same TCP address it can listen again. */
+/** Stops listening but keeps the socket, which kids share. A TCP socket can listen again later. */
 export function shutListener(listener: Listener): void {
-  // Its owner goes on using it, or an heir has only borrowed it.
+  // Its owner still uses it: a service manager, or the old parent during an upgrade.
   if (listener.inherited) return
   binding.shutdownRead(listener.fd)
   removeFile(listener)
   listener.file = undefined
 }
 
-/** Has a TCP listener that was shut listen again. @throws ListenError if another has taken its port meanwhile */
+/**
+ * Listens again after `shutListener`.
+ * @throws ListenError if another socket has taken the port meanwhile
+ */
 export function reopenListener({ fd, address }: Listener, backlog: number): void {
   try {
     // A port that the kernel chose was released by the shutdown. EINVAL: the socket still has it.
@@ -91,34 +107,34 @@ export function reopenOnNewPort(listener: Listener, backlog: number): Listener |
 }
 
 /**
- * Lets no new client connect from now on. It is refused at once, or when it retries after a second
- * (see sockets.c). Returns false if that is not possible, or if others go on using the listener.
+ * Stops new clients from connecting. They are refused at once, or when they retry after a second
+ * (see sockets.c). Returns false if that is unsupported, or if the listener is inherited.
  */
 export function refuseNew(listener: Listener): boolean {
   return !listener.inherited && listener.depthKnown && binding.refuseNew(listener.fd) === 0
 }
 
 /**
- * Whether a client of a listener that refuses new ones is still within its handshake, which takes as long as a packet to it and
- * back. True if the system does not tell.
+ * Whether a handshake is still in progress after `refuseNewClients`, which takes one round trip.
+ * True if the query fails.
  */
 export function isConnecting(listener: Listener): boolean {
   return !listener.inherited && listener.depthKnown && binding.halfOpen(listener.fd) !== 0
 }
 
 /**
- * How many connections wait to be accepted. If the number is not known, 1 if any wait and 0 if none do. A negated errno
- * means that the socket no longer listens (-EINVAL: shut down, -EBADF: closed), and the caller must decide what to do.
- * Connections that their clients have reset are counted, because accept succeeds on them. Fast and never throws, because it
- * is called in every round.
+ * The number of connections in the backlog, or just 0 or 1 if the length is unknown. It includes
+ * connections that their clients have reset, because accept still returns those. A negated errno
+ * means that the socket no longer listens (-EINVAL: shut down, -EBADF: closed). Called in every
+ * round, so it is fast and never throws.
  */
 export function waiting(listener: Listener): number {
   if (listener.depthKnown) return binding.queueDepth(listener.fd)
   const events = binding.pollIn(listener.fd)
   if (events <= 0) return events
   if ((events & binding.POLLNVAL) !== 0) return EBADF
-  // A Unix socket that was shut down. Without this check, a connection would always seem to wait.
+  // A Unix socket that was shut down, which would otherwise look readable forever.
   if ((events & binding.POLLRDHUP) !== 0) return EINVAL
-  // An error counts as a waiting connection: the kid that accepts will see which error it is.
+  // An error counts as one connection, so that a kid's accept reports the errno.
   return 1
 }

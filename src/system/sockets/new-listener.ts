@@ -1,4 +1,4 @@
-/** Opens a listening socket at an address. Used by the parent. */
+/** Opens one listening socket for the parent. */
 
 import { lookup } from 'node:dns/promises'
 import { fchmodSync, lchownSync } from 'node:fs'
@@ -22,21 +22,21 @@ import { identify, occupant, type SocketFile, unlinkIfSame, withPathLock } from 
 import { type Family, newSockets, type SocketSource } from './unbound.js'
 
 /**
- * Opens a listener at a tcp or unix address. A host name is looked up, and its first address is used. The address `::`
- * accepts IPv4 connections too, unless `ipv6Only` is true. If a dead server has left the file of its Unix socket, it is replaced. The owner and mode of
- * the new file are set before any client can connect.
+ * Opens a TCP or Unix listener. A host name resolves to its first address. `::` also accepts IPv4,
+ * unless `ipv6Only` is set. A stale Unix socket file is replaced, and the new file has its owner
+ * and mode before any client can connect.
  *
- * @param backlog how many connections the kernel may queue; it limits this to somaxconn
- * @param sockets where to get the socket from
- * @throws ListenError: one sentence with the address and what to do; nothing is left open or on disk. UsageError for an
- *   owner that does not exist. SystemError if the addon does not load.
+ * @param backlog the backlog size, which the kernel caps at somaxconn
+ * @param sockets the source of the socket
+ * @throws ListenError with the address and a remedy, leaving nothing open or on disk. UsageError
+ * for an unknown owner. SystemError if the addon does not load.
  */
 export async function openListener(
   address: ListenAddress,
   backlog: number,
   sockets: SocketSource = newSockets,
 ): Promise<Listener> {
-  // Before the rest, because any later error blames the address.
+  // First, because any later error is blamed on the address.
   ensureLoaded()
   switch (address.kind) {
     case 'tcp':
@@ -48,7 +48,7 @@ export async function openListener(
   }
 }
 
-/** As for `openListener`. */
+/** The parameters of `openListener`. */
 type How = { readonly backlog: number; readonly sockets: SocketSource }
 
 async function openTcp(address: TcpAddress, how: How): Promise<Listener> {
@@ -57,7 +57,7 @@ async function openTcp(address: TcpAddress, how: How): Promise<Listener> {
   try {
     return openAt(address, host, how)
   } catch (error) {
-    // All addresses are wanted, and this machine has none of IPv6.
+    // `::` means all addresses, so fall back to IPv4 on a machine without IPv6.
     const code = ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code
     if (code !== 'EAFNOSUPPORT' && code !== 'EADDRNOTAVAIL') throw error
     return openAt(address, '0.0.0.0', how)
@@ -66,7 +66,7 @@ async function openTcp(address: TcpAddress, how: How): Promise<Listener> {
 
 function openAt(address: TcpAddress, host: string, how: How): Listener {
   return listenAt(address, isIP(host) === 6 ? 6 : 4, how, (fd) => {
-    // An earlier server's connections may still linger. They must not block the port.
+    // Connections of an earlier server in TIME_WAIT must not block the port.
     orThrow(binding.setOption(fd, 'SO_REUSEADDR', 1), 'setsockopt')
     if (isIP(host) === 6) {
       const only = Number(isIPv6Only({ ...address, host }))
@@ -87,8 +87,8 @@ async function resolveHost(address: TcpAddress): Promise<string> {
 }
 
 async function openUnix(address: UnixAddress, how: How): Promise<Listener> {
-  // An absolute path, so that closing finds the file from any directory. But bind uses the path as given, because a
-  // relative path is shorter.
+  // Store an absolute path, so that the file is found after a chdir. But bind the path as given,
+  // because a relative one may be shorter.
   const path = resolve(address.path)
   const owner = ownerOf(address)
   return withPathLock(path, async () => {
@@ -101,11 +101,11 @@ async function openUnix(address: UnixAddress, how: How): Promise<Listener> {
   })
 }
 
-/** Binds a socket so that its file has the right mode from the start. A later chmod might change another file. */
+/** Binds so that the file is created with the right mode. A later chmod could hit another file. */
 function bindWithMode(fd: number, { path, mode }: UnixAddress): number {
   if (mode === undefined) return binding.bindUnix(fd, path)
-  // On Linux the file never gets more rights than its socket has. So even an ACL of the directory, which ignores the umask,
-  // cannot add any.
+  // On Linux the file gets no more permissions than its socket, so not even a default ACL, which
+  // overrides the umask, can add any.
   if (process.platform === 'linux') fchmodSync(fd, mode)
   const before = process.umask(0o777 & ~mode)
   const result = binding.bindUnix(fd, path)
@@ -115,15 +115,15 @@ function bindWithMode(fd: number, { path, mode }: UnixAddress): number {
 
 type Owner = NonNullable<ReturnType<typeof ownerOf>>
 
-/** chown keeps the owner or group if it gets this number. */
+/** Tells chown to keep the owner or group. */
 const unchanged = -1
 
-/** The owner from the address; undefined if it names none. Looked up before anything is opened. */
+/** The owner given in the address, or undefined. Resolved before anything is opened. */
 function ownerOf(address: UnixAddress) {
   const { user, group } = address
   if (user === undefined && group === undefined) return undefined
   const accounts = systemAccounts()
-  // A number is allowed even if no user or group has it.
+  // A numeric id need not exist in the user database.
   const uid = user === undefined ? unchanged : (parseId(user) ?? findUser(user, accounts)?.uid)
   const gid = group === undefined ? unchanged : (parseId(group) ?? findGroup(group, accounts))
   const refuse = (what: string, name: string | undefined) => {
@@ -137,7 +137,7 @@ function ownerOf(address: UnixAddress) {
   return { uid, gid }
 }
 
-/** Changes the owner of the file itself. If a link was put in its place meanwhile, the link's target does not change. */
+/** Uses lchown, so that a symlink swapped in meanwhile cannot redirect the change. */
 function give(address: SocketAddress, path: string, { uid, gid }: Owner): void {
   try {
     lchownSync(path, uid, gid)
@@ -157,7 +157,10 @@ const refusals = {
   'no socket': 'the path exists and is not a socket; remove it or choose another path',
 } as const
 
-/** Removes a stale socket file, or refuses the address. Called while the directory is locked. */
+/**
+ * Removes a stale socket file, or throws if the path is in use. Called while the directory is
+ * locked.
+ */
 async function clear(address: UnixAddress, path: string): Promise<void> {
   try {
     const found = await occupant(path)
@@ -169,8 +172,8 @@ async function clear(address: UnixAddress, path: string): Promise<void> {
 }
 
 /**
- * Opens a socket, has `bind` bind it, and listens. `bind` returns the file of a Unix socket, which `owner` gets. If anything fails,
- * undoes the rest and throws a ListenError.
+ * Opens a socket, calls `bind`, and listens. For a Unix socket `bind` returns the file, which is
+ * given to `owner`. On failure, cleans up and throws a ListenError.
  */
 function listenAt(
   address: SocketAddress,

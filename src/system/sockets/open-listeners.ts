@@ -1,4 +1,4 @@
-/** Opens all listeners of a server, or none. Called once, when the parent starts. */
+/** Opens all listeners of a server, or none of them. */
 
 import {
   isIPv6Only,
@@ -10,17 +10,15 @@ import { ensureLoaded } from '../binding.js'
 import { closeListener, type Listener } from './listeners.js'
 import { openListener } from './new-listener.js'
 
-/** Opens a listener, as `openListener` does, or takes one that an earlier parent has left. */
+/** Opens a listener like `openListener`, or adopts one from the previous parent. */
 export type Open = typeof openListener
 
 /**
- * Returns the listeners of each address, which may stand for several sockets. A port alone gets none where another address
- * has one.
+ * Returns the listeners for each address. A bare port stands for up to two, minus those that
+ * another address covers. If any fails, all are closed again and nothing is left on disk.
  *
- * If one fails, all opened listeners are closed again, and nothing is left on disk.
- *
- * @param there listeners that the server has already
- * @throws ListenError: one sentence; UsageError for an owner that does not exist; SystemError if the addon does not load
+ * @param existing listeners that the server already has
+ * @throws ListenError; UsageError for an unknown owner; SystemError if the addon does not load
  */
 export async function openEach(
   addresses: readonly ListenAddress[],
@@ -30,7 +28,8 @@ export async function openEach(
 ): Promise<Listener[][]> {
   ensureLoaded()
   const opened: Listener[][] = addresses.map(() => [])
-  // A port alone comes last, because it means what is not given by itself.
+  // Bind bare ports last: they expand to 127.0.0.1 and ::1, and skip whichever of these an explicit
+  // address has already bound.
   const isLast = ([, { kind }]: [number, ListenAddress]) => Number(kind === 'loopback')
   const order = [...addresses.entries()].sort((a, b) => isLast(a) - isLast(b))
   try {
@@ -48,22 +47,22 @@ export async function openEach(
   }
 }
 
-/** As `openEach`, but returns all listeners together, in the order of the addresses. */
+/** Like `openListenerGroups`, but returns one flat list in the order of the addresses. */
 export async function openListeners(...given: Parameters<typeof openEach>): Promise<Listener[]> {
   return (await openEach(...given)).flat()
 }
 
-/** Whether a listener gets the connections to an address of this machine, so that no other can listen there. */
+/** Whether a listener already receives the connections to a loopback address. */
 function covers({ address }: Listener, { host, port }: TcpAddress): boolean {
   if (address.kind !== 'tcp' || address.port !== port) return false
   if (address.host === '::') return host === '::1' || !isIPv6Only(address)
   return address.host === host || (address.host === '0.0.0.0' && host === '127.0.0.1')
 }
 
-/** The system has no IPv6, or has it switched off for this machine's own addresses. */
+/** The errors if IPv6 is missing, or disabled on the loopback interface. */
 const withoutIPv6 = ['EAFNOSUPPORT', 'EADDRNOTAVAIL']
 
-/** Opens listeners with the same port at 127.0.0.1 and at ::1, where `others` do not listen. */
+/** Opens the same port on 127.0.0.1 and ::1, except where `others` already listen. */
 async function openLoopback(
   address: Extract<ListenAddress, { kind: 'loopback' }>,
   backlog: number,
@@ -80,7 +79,8 @@ async function openLoopback(
       listeners.push(listener)
     } catch (error) {
       const { code = '' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException
-      // If the system chose the port, it chose one that is free at 127.0.0.1, and no client expects it at ::1.
+      // A port that the system chose is known to be free only on 127.0.0.1, and no client expects
+      // it on ::1.
       const isTaken = address.port === 0 && code === 'EADDRINUSE'
       if (place.host === '::1' && (withoutIPv6.includes(code) || isTaken)) continue
       listeners.forEach(closeListener)

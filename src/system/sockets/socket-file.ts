@@ -1,4 +1,6 @@
-/** The file of a Unix socket: takes a path, removes the file of a dead server, and removes our own. Used only by listeners. */
+/**
+ * Manages the file of a Unix socket: claims its path, detects stale sockets and unlinks our own.
+ */
 
 import { closeSync, linkSync, lstatSync, openSync, unlinkSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -7,19 +9,21 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { binding } from '../binding.js'
 import { negated } from '../errno.js'
 
-/** Identifies a file, even if another has taken its path since. */
+/**
+ * Identifies a file by device and inode, so that another file at the same path is not mistaken for
+ * it.
+ */
 export interface SocketFile {
   readonly path: string
   readonly dev: bigint
   readonly ino: bigint
-  /** Another name of the file, beside it, if it has one. So it is not lost if a program removes the first. */
+  /**
+   * An optional hard link next to the file, from which it can be restored if a program unlinks it.
+   */
   readonly link?: string | undefined
 }
 
-/**
- * What is at a path: nothing, a socket in use, a stale socket on which no server listens (and which file it is), or another
- * file.
- */
+/** What occupies a path: nothing, a socket in use, a stale socket, or another kind of file. */
 export type Occupant =
   | { readonly kind: 'nothing' | 'running' | 'unclear' | 'no socket' | 'symbolic link' }
   | { readonly kind: 'stale'; readonly file: SocketFile }
@@ -27,30 +31,33 @@ export type Occupant =
 const EWOULDBLOCK = negated('EWOULDBLOCK')
 const EINTR = negated('EINTR')
 
-/** How long, in milliseconds, to wait for another server that is taking a path in the same directory. */
+/** How long to wait for another server that is binding a path in the same directory. */
 const lockTimeout = 2000
 const lockPause = 10
 
-/** Returns what is at the path, or undefined. A symbolic link is not followed. */
+/** Returns undefined if the path does not exist. Does not follow symbolic links. */
 function lookAt(path: string) {
   return lstatSync(path, { bigint: true, throwIfNoEntry: false })
 }
 
-/** Identifies the socket file at `path`, which was just bound. @throws an error of node:fs if the file is gone again */
+/**
+ * Identifies the socket file that was just bound.
+ * @throws a node:fs error if it is already gone
+ */
 export function identify(path: string): SocketFile {
   const { dev, ino } = lstatSync(path, { bigint: true })
   return { path, dev, ino }
 }
 
 /**
- * Finds out what is at a path. If there is a socket, connects to it: only a refusal proves that no server listens. A
- * running server sees a connection that closes at once. Never waits.
- * @throws an error of node:fs if the path cannot be read
+ * Determines what occupies a path. A socket is probed by connecting, because only ECONNREFUSED
+ * proves it stale; a running server sees a connection that closes at once.
+ * @throws a node:fs error if the path cannot be read
  */
 export async function occupant(path: string): Promise<Occupant> {
   const found = lookAt(path)
   if (found === undefined) return { kind: 'nothing' }
-  // Do not follow the link: a user who may write here could choose which file we replace.
+  // Do not follow the link, or a user who can write here could choose which file we replace.
   if (found.isSymbolicLink()) return { kind: 'symbolic link' }
   if (!found.isSocket()) return { kind: 'no socket' }
   const code = await tryToConnect(path)
@@ -58,14 +65,11 @@ export async function occupant(path: string): Promise<Occupant> {
     return { kind: 'stale', file: { path, dev: found.dev, ino: found.ino } }
   }
   if (code === 'ENOENT') return { kind: 'nothing' }
-  // EAGAIN: the backlog is full, so there is a server.
+  // EAGAIN: the backlog is full, so a server is listening.
   return { kind: code === undefined || code === 'EAGAIN' ? 'running' : 'unclear' }
 }
 
-/**
- * Returns the code of the error, or undefined if it connected. Never waits, because a Unix socket connects or fails at
- * once.
- */
+/** Returns the error code, or undefined on success. A Unix socket connects or fails immediately. */
 function tryToConnect(path: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ path })
@@ -77,11 +81,11 @@ function tryToConnect(path: string): Promise<string | undefined> {
   })
 }
 
-/** Gives the file a second name. Returns it as it is if the file system or its rights do not allow that. */
+/** Adds a backup hard link. Returns the file unchanged if that is not possible. */
 export function withLink(file: SocketFile): SocketFile {
   const link = join(dirname(file.path), `.${basename(file.path)}.preforkd`)
   try {
-    // A server that was killed may have left one.
+    // A killed server may have left its link behind.
     if (lookAt(link)?.isSocket()) unlinkSync(link)
     linkSync(file.path, link)
     return { ...file, link }
@@ -90,7 +94,10 @@ export function withLink(file: SocketFile): SocketFile {
   }
 }
 
-/** Puts the file back to its path, if it is not there and nothing else is. Returns whether it is there now. */
+/**
+ * Restores a deleted socket file from its backup link, if the path is free. Returns whether the
+ * file is in place.
+ */
 export function linkBack(file: SocketFile): boolean {
   if (isThere(file)) return true
   if (file.link === undefined) return false
@@ -102,13 +109,13 @@ export function linkBack(file: SocketFile): boolean {
   }
 }
 
-/** Whether the path is still the same file. */
+/** Whether the path still refers to the same file. */
 export function isThere({ path, dev, ino }: SocketFile): boolean {
   try {
     const found = lookAt(path)
     return found?.dev === dev && found.ino === ino
   } catch {
-    // A directory on the way may no longer be searched, or not be there. No client gets to the file either.
+    // A parent directory is missing or not searchable, so clients cannot reach the file either.
     return false
   }
 }
@@ -125,12 +132,11 @@ export function unlinkIfSame(file: SocketFile): void {
 }
 
 /**
- * Runs `take` while no other preforkd takes a path in the same directory. Otherwise another start might see our socket
- * between bind and listen, take it for a stale one, and unlink it. The lock is on the directory itself, so no lock file is
- * left.
+ * Runs `action` under a flock on the path's directory, which leaves no lock file behind. Otherwise
+ * another preforkd could see our socket between bind and listen, consider it stale, and unlink it.
  *
- * The lock is a help, not a guarantee. If the directory cannot be opened or locked, or another process keeps the lock,
- * `take` runs without it after at most 2 s.
+ * Best effort: if the directory cannot be opened or locked, or stays locked for 2 s, `action` runs
+ * anyway.
  */
 export async function withPathLock<T>(path: string, take: () => Promise<T>): Promise<T> {
   const fd = await lockDirectory(dirname(path))
@@ -146,8 +152,8 @@ async function lockDirectory(directory: string): Promise<number | undefined> {
   try {
     fd = openSync(directory, 'r')
   } catch {
-    // The directory is missing or not readable. Either bind reports that, or it succeeds, since it only needs write
-    // permission.
+    // The directory is missing or unreadable. bind reports that, or succeeds, because it needs only
+    // write permission.
     return undefined
   }
   const deadline = performance.now() + lockTimeout

@@ -1,10 +1,10 @@
-/** The address of a listener, from its descriptor alone. Each kid reads it at its start. */
+/** Reads a listener's address from its descriptor, as each kid does at startup. */
 
 import { binding, type SocketName } from '../binding.js'
 import { orThrow } from '../errno.js'
 
 /**
- * Where a listener listens: '127.0.0.1:8000', '[::1]:80', 'unix:/path'.
+ * Formats a listener's address: '127.0.0.1:8000', '[::1]:80' or 'unix:/path'.
  * @throws SystemError (EBADF, ENOTSOCK)
  */
 export function describeDescriptor(fd: number): string {
@@ -14,7 +14,7 @@ export function describeDescriptor(fd: number): string {
 }
 
 /**
- * The same in parts: a path, or a host and a port.
+ * A listener's address as a path, or a host and a port.
  * @throws SystemError (EBADF, ENOTSOCK)
  */
 export function placeOfDescriptor(fd: number): { path: string } | { host: string; port: number } {

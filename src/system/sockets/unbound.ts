@@ -1,4 +1,7 @@
-/** Sockets that are bound to nothing yet. Kids inherit them, and when one is bound and listens, all of them have that listener. */
+/**
+ * A pool of unbound sockets that kids inherit. When the parent later binds one and listens, every
+ * kid has the listener without descriptor passing.
+ */
 
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
@@ -8,15 +11,15 @@ import { descriptorLimit } from '../processes/limits.js'
 /** IPv4, IPv6, or Unix. */
 export type Family = 4 | 6 | 1
 
-/** Where a listener gets its socket from. */
+/** Supplies the socket for a new listener. */
 export interface SocketSource {
   /** Returns a descriptor or a negated errno. */
   open(family: Family): number
-  /** It could not be bound, or does not listen. */
+  /** Takes back a socket on which bind or listen failed. */
   drop(fd: number): void
 }
 
-/** A new socket for each listener. */
+/** Creates a new socket for each listener. */
 export const newSockets: SocketSource = { open: (family) => binding.socket(family), drop: close }
 
 export interface UnboundSocket {
@@ -37,7 +40,7 @@ export function maxSharedListeners(family: Family, limit = descriptorLimit()): n
 export class UnboundSockets implements SocketSource {
   #free: readonly UnboundSocket[]
 
-  /** Opens as many as the system allows. */
+  /** Sockets that cannot be opened are left out. */
   constructor() {
     const families = ([6, 4, 1] as const).flatMap((family) =>
       new Array<Family>(maxSharedListeners(family)).fill(family),
@@ -47,7 +50,7 @@ export class UnboundSockets implements SocketSource {
       .filter(({ fd }) => fd >= 0)
   }
 
-  /** Those that a kid inherits that is started now. */
+  /** The sockets that a new kid inherits. */
   get free(): readonly UnboundSocket[] {
     return this.#free
   }
@@ -65,7 +68,10 @@ export class UnboundSockets implements SocketSource {
     close(fd)
   }
 
-  /** The socket has become a listener. Returns its id; undefined if it is none of these. */
+  /**
+   * Removes a socket that has become a listener. Returns its id, or undefined if it is not in the
+   * pool.
+   */
   take(fd: number): number | undefined {
     const taken = this.#free.find((one) => one.fd === fd)
     this.#free = this.#free.filter((one) => one !== taken)
