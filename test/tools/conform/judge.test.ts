@@ -1,4 +1,4 @@
-/** A kid on trial is judged as a server's kid is. */
+/** Tests that `preforkd conform` applies the same protocol rules as a real parent. */
 
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -7,7 +7,7 @@ import { parseStatus } from '../../../src/protocol/statuses.js'
 import { Judge } from '../../../src/tools/conform/judge.js'
 import { stateFaults } from '../../core/invariants.js'
 
-/** What is said to the kid and by it, one after the other; gives the first complaint. */
+/** Replays commands (`> ...`) and status lines, and returns the first violation. */
 function play(...lines: string[]): string | undefined {
   const options = parseOptions({ kid: 'kid', kids: 1, lateAfter: 'never' })
   const judge = new Judge({ ...settingsOf(options, []), depthKnown: [true, true] })
@@ -21,14 +21,14 @@ function play(...lines: string[]): string | undefined {
       const wrong = typeof status === 'string' ? status : judge.hear(status)
       if (wrong !== undefined) return wrong
     }
-    // Its books are those of a parent, and add up as those do.
+    // The checker keeps a real parent's state, so the same invariants must hold.
     const [fault] = stateFaults(judge.state)
     if (fault !== undefined) return `after ${line}: ${fault}`
   }
   return undefined
 }
 
-t.test('what the protocol allows', async (t) => {
+t.test('ProtocolChecker: accepts valid protocol sequences', async (t) => {
   const up = ['idle 2', '> accept 1 0 1', 'accepted 1 1']
   for (const lines of [
     ['idle 1', '> accept 1 0 1', 'accepted 1 0', '> accept 2 1 1', 'accepted 2 1', 'done 2 1'],
@@ -59,7 +59,7 @@ t.test('what the protocol allows', async (t) => {
   }
 })
 
-t.test('what it does not', async (t) => {
+t.test('ProtocolChecker: reports each kind of protocol violation', async (t) => {
   for (const [lines, complaint] of [
     [['accepted 1 0'], 'sent accepted before idle'],
     [['idle 1', 'idle 1'], 'sent idle twice'],

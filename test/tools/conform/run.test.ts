@@ -1,4 +1,7 @@
-/** Kids that misbehave fail the case that is about it, with what was expected and what came, and nothing is left of them. */
+/**
+ * Tests that each misbehaving kid fails the matching conformance case with the right message, and
+ * leaves nothing behind.
+ */
 
 import t from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -7,9 +10,9 @@ import { unreaped } from '../../harness/at-the-end.js'
 import { descriptorsOf, offspring, until } from '../../harness/processes.js'
 import { fixture } from '../../harness/served.js'
 
-/** A busy machine is no fault of a kid's. */
+/** Generous timeouts, so that a busy machine does not fail a kid. */
 const patient = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
-/** But where a kid is silent, or stays, there is nothing to be patient for. */
+/** A short timeout for cases in which the kid never replies or never exits. */
 const brief = 300
 
 interface Fault {
@@ -72,7 +75,7 @@ const faults: Record<string, Fault> = {
   },
   'takes-the-next-at-once': {
     title: 'a standing order waits for a free slot',
-    // Whether the kid hears of the first client's end or of the second order first is chance.
+    // The kid may see the first client's EOF or the second order first.
     remark:
       /it violated the protocol: it reported 1 accepted with 1 of 1 slots in use; it sent "accepted 1 1", .*"accepted 4 1"$/,
   },
@@ -89,7 +92,7 @@ const faults: Record<string, Fault> = {
   },
 }
 
-/** Options of a kid that misbehaves whichever number it has. */
+/** Options that make a kid misbehave whatever its number is. */
 function optionsOf(name: string) {
   return parseOptions({
     kid: [process.execPath, fixture(`kids/${name}.js`)],
@@ -100,7 +103,7 @@ function optionsOf(name: string) {
 }
 
 for (const [name, { title, remark, limits }] of Object.entries(faults)) {
-  t.test(`${name} fails`, async (t) => {
+  t.test(`conform: the kid ${name} fails its case with the expected message`, async (t) => {
     const before = descriptorsOf().length
     const kids = offspring(process.pid)
     for await (const result of conform(optionsOf(name), { ...patient, ...limits }, title)) {
@@ -108,7 +111,7 @@ for (const [name, { title, remark, limits }] of Object.entries(faults)) {
       t.strictSame(rest, { title, outcome: 'FAIL', output: [] })
       if (typeof remark === 'string') t.equal(said, remark)
       else t.match(said, remark)
-      // Others may have this title as a part of theirs.
+      // Stop here, because other case titles may contain this one.
       break
     }
     t.strictSame(await unreaped(process.pid), [], 'no zombie is left')
@@ -117,7 +120,7 @@ for (const [name, { title, remark, limits }] of Object.entries(faults)) {
   })
 }
 
-t.test('a kid that parks connections passes, and its parking is tried', async (t) => {
+t.test('conform: a kid that parks connections passes, including the parking cases', async (t) => {
   const remarks: Record<string, string | undefined> = {}
   for await (const { title, outcome, remark } of conform(optionsOf('parks'), patient)) {
     t.not(outcome, 'FAIL', `${title}: ${remark}`)
@@ -132,7 +135,7 @@ t.test('a kid that parks connections passes, and its parking is tried', async (t
   }
 })
 
-t.test('whoever stops listening leaves no kid behind', async (t) => {
+t.test('conform: ending the iteration early leaves no kid behind', async (t) => {
   const kids = offspring(process.pid)
   for await (const { outcome } of conform(optionsOf('behaves'), patient)) {
     t.equal(outcome, 'ok')

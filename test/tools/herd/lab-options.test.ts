@@ -1,4 +1,4 @@
-/** The flags of `preforkd herd`: what they mean, what is refused before anything starts, and its tables. */
+/** Tests the flags of `preforkd herd`, its checks before a run, and its text tables. */
 
 import t from 'tap'
 import { parseFlags } from '../../../src/cli/flags.js'
@@ -18,27 +18,27 @@ import { sampleRun } from './show/sample.js'
 
 const read = (texts: LabTexts) => readLabOptions(texts, () => 7)
 
-t.test('without flags it runs everything', async (t) => {
+t.test('herd: without flags, runs all strategies and shapes', async (t) => {
   t.strictSame(read({}), {
     ...{ kids: [8], rounds: 5, seconds: 1, clients: 32, rate: 1000, seed: 7, quick: false },
     ...{ shapes: shapeNames, strategies: strategyNames },
   })
 })
 
-t.test('a quick run is smaller, and flags count before it', async (t) => {
+t.test('herd: --quick has smaller defaults, which explicit flags override', async (t) => {
   const quick = read({ quick: true })
   t.ok(quick.rounds * quick.seconds < 1 && quick.shapes.length < shapeNames.length)
   t.match(read({ quick: true, rounds: '9', kids: '3' }), { rounds: 9, kids: [3], quick: true })
 })
 
-t.test('lists keep our order, and hold everything once', async (t) => {
+t.test('herd: list flags are deduplicated and put in the standard order', async (t) => {
   t.match(
     read({ kids: '32,8,8', shapes: 'burst, trickle', strategies: 'queue,accept,queue', seed: '0' }),
     { kids: [8, 32], shapes: ['trickle', 'burst'], strategies: ['accept', 'queue'], seed: 0 },
   )
 })
 
-t.test('what cannot be is refused in a sentence that names the flag', async (t) => {
+t.test('herd: an invalid value is rejected with a message that names the flag', async (t) => {
   const list = strategyNames.join(', ')
   for (const [texts, sentence] of [
     [
@@ -69,7 +69,7 @@ t.test('what cannot be is refused in a sentence that names the flag', async (t) 
   }
 })
 
-t.test('too few descriptors or ports are said before anything starts', async (t) => {
+t.test('herd: too few file descriptors or ports are reported before the run starts', async (t) => {
   const said = (shapes: string, kids: string, descriptors: number, ports: number) =>
     refusal(() => checkGrants(read({ shapes, kids }), { descriptors, ports }))
   t.equal(said('trickle', '64', 448, 64), 'not refused')
@@ -77,14 +77,18 @@ t.test('too few descriptors or ports are said before anything starts', async (t)
     said('trickle', '64', 447, 64),
     'herd needs 448 descriptors for 64 kids and 32 connections, but the limit is 447: raise it (ulimit -n)',
   )
-  t.match(said('sweep', '1', 447, 64), /^herd needs 448 descriptors for 64 kids/, 'its own kids')
+  t.match(
+    said('sweep', '1', 447, 64),
+    /^herd needs 448 descriptors for 64 kids/,
+    'the sweep uses its own kid counts',
+  )
   t.equal(
     said('trickle', '64', 448, 63),
     'herd needs 64 local ports for 32 connections, but there are 63: widen net.ipv4.ip_local_port_range',
   )
 })
 
-t.test('its flags are its own, and so is its help', async (t) => {
+t.test('herd: has its own flags and help text', async (t) => {
   t.match(parseFlags(['herd', '--quick', '--kids', '4']), { action: 'run' })
   const help = parseFlags(['herd', '--help'])
   const text = help.action === 'print' ? help.text : ''
@@ -99,7 +103,7 @@ t.test('its flags are its own, and so is its help', async (t) => {
   )
 })
 
-t.test('reusePort is where Node.js has it', async (t) => {
+t.test('herd: cluster-reuseport needs a Node.js version with reusePort', async (t) => {
   for (const version of ['22.12.0', '23.1.0', '24.0.0', '22.20.1'])
     t.equal(whyNoClusterReusePort(version), undefined, version)
   for (const version of ['20.20.2', '22.11.0', '23.0.0'])
@@ -110,7 +114,7 @@ t.test('reusePort is where Node.js has it', async (t) => {
     )
 })
 
-t.test('what makes figures doubtful is said', async (t) => {
+t.test('herd: warns about each condition that makes a measurement unreliable', async (t) => {
   const fine = {
     ...{ overflows: 0, drops: 0, saturated: false, answered: 400, failed: 0, others: 0.1 },
     accepted: [200, 200],
@@ -124,25 +128,28 @@ t.test('what makes figures doubtful is said', async (t) => {
   t.match(warningsOf({ ...fine, answered: 30, accepted: [15, 15] }), [/Fewer than 20/])
 })
 
-t.test('the tables have every strategy under every shape, and what was left out', async (t) => {
-  const lines = sampleRun()
-  const text = formatTables(lines)
-  t.match(
-    text,
-    /^2 x AMD EPYC .*, Linux 6\.18\.44, Node\.js v20\.20\.2, preforkd .* at 0123abc\+$/m,
-  )
-  const cells = cellsOf(lines)
-  for (const { shape, kids } of cells) {
-    const title = shape === 'sweep' ? 'sweep: ' : `${shape}, ${kids} kids: `
-    t.match(text, `\n${title}`)
-  }
-  for (const { strategy } of cells) t.match(text, `\n  ${strategy} `)
-  for (const line of lines) {
-    if (line.type === 'unavailable') t.match(text, `${line.strategy} was skipped: ${line.reason}`)
-  }
-})
+t.test(
+  'herd tables: list every strategy under every shape, and the unavailable ones',
+  async (t) => {
+    const lines = sampleRun()
+    const text = formatTables(lines)
+    t.match(
+      text,
+      /^2 x AMD EPYC .*, Linux 6\.18\.44, Node\.js v20\.20\.2, preforkd .* at 0123abc\+$/m,
+    )
+    const cells = cellsOf(lines)
+    for (const { shape, kids } of cells) {
+      const title = shape === 'sweep' ? 'sweep: ' : `${shape}, ${kids} kids: `
+      t.match(text, `\n${title}`)
+    }
+    for (const { strategy } of cells) t.match(text, `\n  ${strategy} `)
+    for (const line of lines) {
+      if (line.type === 'unavailable') t.match(text, `${line.strategy} was skipped: ${line.reason}`)
+    }
+  },
+)
 
-t.test('a kid without a connection is a blank, one with some is not', async (t) => {
+t.test('herd sparkline: is blank only for a kid without any connection', async (t) => {
   const [cell] = cellsOf(sampleRun()) as [ReturnType<typeof cellsOf>[0]]
   const [round] = cell.rounds as [(typeof cell.rounds)[0]]
   const rounds = [{ ...round, kidsAccepted: [0, 1, 500, 1000] }]

@@ -1,4 +1,4 @@
-/** What the lab is made of besides processes: arrivals, bursts, histograms, spreads, plans. */
+/** Tests the pure parts of the herd lab: arrivals, bursts, histograms, fairness and planning. */
 
 import t from 'tap'
 import { loadOf } from '../../../src/tools/herd/lab/lab-load.js'
@@ -12,7 +12,7 @@ import { randomFrom, shuffle } from '../../../src/tools/herd/statistics/random.j
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
 import fc from '../../fast-check.js'
 
-t.test('a bucket is at most 1.6 % wide, and begins at or below what falls into it', async () => {
+t.test('histogram: a bucket is at most 1.6 % wide and starts at or below its values', async () => {
   fc.assert(
     fc.property(fc.double({ min: 0, max: 1e9, noNaN: true }), (us) => {
       const bucket = bucketOf(us)
@@ -21,7 +21,7 @@ t.test('a bucket is at most 1.6 % wide, and begins at or below what falls into i
   )
 })
 
-t.test('percentiles are those of the sorted values, but for the width of a bucket', async () => {
+t.test('histogram: percentiles match the sorted values to within one bucket', async () => {
   const values = fc.array(fc.integer({ min: 0, max: 1e6 }), { minLength: 1, maxLength: 300 })
   fc.assert(
     fc.property(values, fc.constantFrom(0.5, 0.9, 0.99), (values, p) => {
@@ -40,13 +40,13 @@ t.test('percentiles are those of the sorted values, but for the width of a bucke
   )
 })
 
-t.test('nothing measured has no percentiles', async (t) => {
+t.test('histogram: an empty histogram has null percentiles', async (t) => {
   t.strictSame(new Latencies().percentiles, {
     ...{ p50: null, p90: null, p99: null, p999: null, max: null },
   })
 })
 
-t.test('the spread of connections over kids', async (t) => {
+t.test("fairness: Jain's index, largest share and unused kids", async (t) => {
   t.match(spreadOf([5, 5, 5, 5]), { jain: 1, largestShare: 0.25, neverUsed: 0 })
   t.match(spreadOf([20, 0, 0, 0]), { jain: 0.25, largestShare: 1, neverUsed: 3 })
   t.equal(spreadOf([690 - 31, ...Array(31).fill(1)]).jainExpected.toFixed(3), '0.957')
@@ -54,13 +54,13 @@ t.test('the spread of connections over kids', async (t) => {
 })
 
 t.test(
-  'a client in a loop rests after an answer, and longer than nothing after a failure',
+  'closed-loop arrivals: a client waits for the gap after a response, and at least 1 ms after a failure',
   async (t) => {
     const arrivals = arrivalsOf({ kind: 'loop', clients: 2, gapUs: 0 }, 100, 10_000, () => 0)
     t.equal(arrivals.next(), 100)
     t.equal(arrivals.take(150), 150)
     arrivals.take(151)
-    t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'both are on their way')
+    t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'both clients are busy')
     arrivals.ended(300, true)
     t.equal(arrivals.next(), 300)
     arrivals.take(300)
@@ -68,17 +68,17 @@ t.test(
     t.equal(arrivals.next(), 1_400)
     arrivals.take(1_400)
     arrivals.ended(10_100, true)
-    t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'it is over')
+    t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'the load is over')
   },
 )
 
-t.test('open arrivals do not wait for answers, and keep to their rate', async (t) => {
+t.test('Poisson arrivals: keep their rate regardless of responses', async (t) => {
   const second = 1_000_000
   const arrivals = arrivalsOf({ kind: 'poisson', rate: 1_000 }, 0, 10 * second, randomFrom(1))
   let count = 0
   let last = 0
   let backwards = 0
-  // The clock stands still: what is due was meant to begin long ago, and says when.
+  // With a fixed clock every arrival is overdue, and `take` must still return its scheduled time.
   while (arrivals.next() < Number.POSITIVE_INFINITY) {
     const intended = arrivals.take(10 * second)
     if (intended < last) backwards++
@@ -90,49 +90,46 @@ t.test('open arrivals do not wait for answers, and keep to their rate', async (t
   t.ok(last < 10 * second)
 })
 
-t.test('a burst begins whole when the one before has been answered', async (t) => {
+t.test('burst arrivals: the next burst starts only when the previous one has ended', async (t) => {
   const plan = { kind: 'burst', size: 2, gapUs: 500 } as const
   const arrivals = arrivalsOf(plan, 0, 1_000, () => 0)
   t.equal(arrivals.take(10), 10)
-  t.equal(arrivals.take(20), 10, 'all of a burst were meant to begin together')
+  t.equal(arrivals.take(20), 10, 'all connections of a burst share its start time')
   arrivals.ended(100, true)
   t.equal(arrivals.next(), Number.POSITIVE_INFINITY)
   arrivals.ended(200, false)
   t.equal(arrivals.next(), 700)
   arrivals.take(700)
-  t.ok(arrivals.next() <= 700, 'what has begun is finished')
+  t.ok(arrivals.next() <= 700, 'a started burst is completed')
   arrivals.take(2_000)
   arrivals.ended(2_000, true)
   arrivals.ended(2_000, true)
-  t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'it is over')
+  t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'the load is over')
 })
 
-t.test(
-  'the drain of bursts is that of the median one; one with a failure does not count',
-  async (t) => {
-    const bursts = new Bursts(2)
-    for (const [start, ...replies] of [
-      [0, 1_000, 3_000],
-      [10_000, 12_000, 14_000],
-      [20_000, 20_500, 25_000],
-      [30_000, 31_000],
-    ] as [number, ...number[]][]) {
-      for (const reply of replies) bursts.answered(start, reply)
-    }
-    t.strictSame(bursts.drain, {
-      bursts: 3,
-      lastReplyMs: { p50: 4, p90: 5, max: 5 },
-      curve: [
-        [1, 1],
-        [4, 2],
-      ],
-    })
-    t.equal(new Bursts(0).drain, null)
-    t.equal(new Bursts(3).drain, null)
-  },
-)
+t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', async (t) => {
+  const bursts = new Bursts(2)
+  for (const [start, ...replies] of [
+    [0, 1_000, 3_000],
+    [10_000, 12_000, 14_000],
+    [20_000, 20_500, 25_000],
+    [30_000, 31_000],
+  ] as [number, ...number[]][]) {
+    for (const reply of replies) bursts.answered(start, reply)
+  }
+  t.strictSame(bursts.drain, {
+    bursts: 3,
+    lastReplyMs: { p50: 4, p90: 5, max: 5 },
+    curve: [
+      [1, 1],
+      [4, 2],
+    ],
+  })
+  t.equal(new Bursts(0).drain, null)
+  t.equal(new Bursts(3).drain, null)
+})
 
-t.test('every shape has a load; a burst is one connection for each kid', async (t) => {
+t.test('load shapes: each has a load, and a burst has one connection per kid', async (t) => {
   for (const shape of shapeNames) t.ok(loadOf(shape, { kids: 8, clients: 32, rate: 100 }))
   t.match(loadOf('burst', { kids: 9, clients: 32, rate: 100 }), { arrivals: { size: 9 } })
 })
@@ -148,7 +145,7 @@ const options = {
 } as const
 
 t.test(
-  'a round has every strategy once with each number of kids, in an order of its own',
+  'herd plan: each round runs every strategy once per kid count, in shuffled order',
   async (t) => {
     const units = unitsOf(options)
     t.equal(units.length, 3 * sweepKids.length * options.strategies.length)
@@ -163,14 +160,14 @@ t.test(
       }
     }
     t.ok(orders.size > 10, 'orders differ')
-    t.strictSame(units, unitsOf(options), 'but not from run to run with the same seed')
+    t.strictSame(units, unitsOf(options), 'the same seed gives the same plan')
     const shapes = (kids: number) => units.find((unit) => unit.kids === kids)?.shapes
-    t.strictSame(shapes(8), ['trickle', 'sweep'], 'started once for both')
+    t.strictSame(shapes(8), ['trickle', 'sweep'], 'one herd serves both shapes')
     t.strictSame(shapes(4), ['sweep'])
   },
 )
 
-t.test('a quick run begins with the baseline and preforkd', async (t) => {
+t.test('herd plan: a quick run starts with the baseline and preforkd', async (t) => {
   for (let seed = 0; seed < 20; seed++) {
     const units = unitsOf({ ...options, strategies: strategyNames, kids: [8], quick: true, seed })
     const first = units.slice(0, 2).map(({ strategy }) => strategy)
@@ -179,7 +176,7 @@ t.test('a quick run begins with the baseline and preforkd', async (t) => {
   }
 })
 
-t.test('a shuffle keeps everything', async () => {
+t.test('shuffle: keeps all values', async () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer(), (values, seed) => {
       const sorted = (list: readonly number[]) => [...list].sort((a, b) => a - b).join()
@@ -188,7 +185,7 @@ t.test('a shuffle keeps everything', async () => {
   )
 })
 
-t.test('the time left is corrected by the time it took so far', async (t) => {
+t.test('herd plan: the remaining time is scaled by the actual time so far', async (t) => {
   const units = unitsOf(options)
   const guess = units.reduce((sum, unit) => sum + durationOf(unit, 1), 0)
   t.equal(timeLeft([], units, 1, 0), guess)

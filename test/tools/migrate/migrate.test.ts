@@ -1,11 +1,14 @@
-/** What becomes of files of pm2: each field is an option or a note, and what is no server is left out. */
+/**
+ * Tests the migration of pm2 ecosystem files: each field becomes an option or a note, and apps that
+ * are not servers are skipped.
+ */
 
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { type MigrateFlags, migrate } from '../../../src/tools/migrate/migrate.js'
 
-/** The configuration made of a file, without its first line; or the sentence of the refusal. */
+/** Migrates a file, and returns the configuration without its first line, or the error message. */
 async function made(
   t: Test,
   text: string,
@@ -21,19 +24,19 @@ async function made(
   }
 }
 
-/** The name of the file, and what else is in its directory. */
+/** The name of the ecosystem file, and other files to put next to it. */
 interface Place {
   readonly name?: string
   readonly more?: object
 }
 
-/** The same for one app. Node.js would load a module only once. */
+/** Migrates a single app. It uses JSON, because Node.js would cache a module. */
 function app(t: Test, fields: object, how: MigrateFlags & Place = {}): Promise<string> {
   const name = 'ecosystem.config.json'
   return made(t, JSON.stringify({ apps: [fields] }), { name, ...how })
 }
 
-t.test('an app that is called like one without clients', async (t) => {
+t.test("migrate: an app that is named like a background job gets listen: 'off'", async (t) => {
   for (const [fields, isWithout] of [
     [{ name: 'mail-worker', script: './a.js' }, true],
     [{ script: './bots/queue.js' }, true],
@@ -62,7 +65,7 @@ t.test('an app in cluster mode whose own code forks gets clusterPrimary off', as
   }
 })
 
-t.test('a typical app', async (t) => {
+t.test('migrate: converts a typical app', async (t) => {
   const fields = {
     name: 'shop',
     script: './dist/server.js',
@@ -105,7 +108,7 @@ export default {
   t.match(await app(t, fields, { env: 'none' }), /^no app in .* has env_none$/)
 })
 
-t.test('how each field is written', async (t) => {
+t.test('migrate: translates each pm2 field to an option or a note', async (t) => {
   const free = `Math.max(1, availableParallelism() - ${availableParallelism()})`
   for (const [fields, written] of [
     [{ instances: 0 }, 'kids: availableParallelism(),'],
@@ -142,7 +145,7 @@ t.test('how each field is written', async (t) => {
   }
 })
 
-t.test('the program behind what pm2 starts', async (t) => {
+t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js program', async (t) => {
   const more = {
     'package.json': JSON.stringify({
       scripts: {
@@ -182,7 +185,7 @@ t.test('the program behind what pm2 starts', async (t) => {
   }
 })
 
-t.test('several apps become a list, without those that are no servers', async (t) => {
+t.test('migrate: several apps become an array, without those that are not servers', async (t) => {
   const text = `module.exports = {
     apps: [{ script: 'a.js' }, { script: 'b.py' }, { name: 'c', script: 'c.js' }],
     deploy: {},
@@ -218,7 +221,7 @@ export default [
 })
 
 t.test(
-  'what the file takes from its environment is not written, since it may be secret',
+  'migrate: values read from the environment are not written, because they may be secrets',
   async (t) => {
     process.env.MIGRATE_SECRET = 'hidden'
     t.teardown(() => delete process.env.MIGRATE_SECRET)
@@ -238,7 +241,7 @@ t.test(
   },
 )
 
-t.test('a file that is none of pm2 is refused in a sentence', async (t) => {
+t.test('migrate: rejects an invalid ecosystem file with a one-sentence message', async (t) => {
   const directory = t.testdir({
     'a.yml': 'apps: []',
     'b.json': '{ "apps": [{ "script": "b.js" /* pm2 allows this */, }] }',

@@ -1,12 +1,15 @@
-/** What a real server serves beside the simulated one: the parts of each request, as its client names them. Answers when it began and ended. */
+/**
+ * The handler of the real server that is compared with the simulator. It runs the phases that the
+ * client sends, and responds with its start and end times.
+ */
 
 const nobody = new Int32Array(new SharedArrayBuffer(4))
 
-/** Milliseconds of a clock that all processes share. */
+/** Milliseconds on a clock that all processes share. */
 const now = () => Number(process.hrtime.bigint()) / 1e6
 
 const does = {
-  /** CPU time: if others have the core, this takes longer. */
+  /** Burns CPU time, so it takes longer in wall time if the CPU is contended. */
   compute(milliseconds) {
     const before = process.cpuUsage()
     for (let used = 0; used < milliseconds * 1_000; ) {

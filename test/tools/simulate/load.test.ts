@@ -1,4 +1,6 @@
-/** The loads of `preforkd simulate`: what operators write, what chance makes of it, and what was recorded. */
+/**
+ * Tests the loads of `preforkd simulate`: flag parsing, random distributions and recorded loads.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,14 +18,14 @@ const visitsOf = (load: Load) => {
   return all
 }
 
-t.test('logarithm and power are those of every calculator', async (t) => {
+t.test('simulate: ln and exp match Math.log and Math.exp', async (t) => {
   for (let x = 1e-10; x < 1e10; x *= 1.37) {
     t.ok(Math.abs(ln(x) - Math.log(x)) < 1e-14 * Math.max(1, Math.abs(Math.log(x))), `ln ${x}`)
   }
   for (let x = -20; x < 20; x += 0.37) t.ok(Math.abs(exp(x) / Math.exp(x) - 1) < 1e-14, `exp ${x}`)
 })
 
-t.test('times by chance have the mean, the median and the tail that were asked for', async (t) => {
+t.test('simulate: distributions have the requested mean, median and p99', async (t) => {
   const random = randomFrom(1)
   const sorted = (draw: (random: () => number) => number) =>
     Float64Array.from({ length: 100_000 }, () => draw(random)).sort()
@@ -37,7 +39,7 @@ t.test('times by chance have the mean, the median and the tail that were asked f
   t.ok(near(even[50_000], 20 * Math.log(2)), `median ${even[50_000]}`)
 })
 
-t.test('what a request costs is read as operators write it', async (t) => {
+t.test('simulate: parses --service and --block', async (t) => {
   const file = join(t.testdir(), 'times')
   writeFileSync(file, '5\n5.0\n')
   const of = (text: string) => workOf(text)(() => 0)
@@ -76,7 +78,7 @@ t.test('what a request costs is read as operators write it', async (t) => {
   }
 })
 
-t.test('clients come at the rate that was asked for, and the same ones each time', async (t) => {
+t.test('simulate: arrivals have the requested rate and are reproducible', async (t) => {
   t.strictSame(['300/s', '60/m', '3600/h'].map(rateOf), [0.3, 0.001, 0.001])
   for (const text of ['300', '0/s', '/s', '3/d'])
     t.throws(() => rateOf(text), /--rate must be/, text)
@@ -88,10 +90,10 @@ t.test('clients come at the rate that was asked for, and the same ones each time
   t.strictSame(visitsOf(load), visitsOf(load))
   t.notSame(timesOf(atRate(0.3, cheap, 100, 2)), timesOf(load))
   const dear = atRate(0.3, workOf('exp 9ms cpu + exp 1ms wait'), 100, 1)
-  t.strictSame(timesOf(dear), timesOf(load), 'whatever they cost')
+  t.strictSame(timesOf(dear), timesOf(load), 'arrival times do not depend on the service time')
 })
 
-t.test('a recorded load is played as it was', async (t) => {
+t.test('simulate: reads a recorded load, or rejects an invalid file', async (t) => {
   const file = join(t.testdir(), 'load')
   const read = (text: string) => {
     writeFileSync(file, text)
@@ -116,7 +118,7 @@ t.test('a recorded load is played as it was', async (t) => {
   t.throws(() => recordedIn(join(file, 'none')), /cannot be read: ENOTDIR/)
 })
 
-t.test('the smallest pool is found, with few tries', async (t) => {
+t.test('simulate: finds the smallest pool in a logarithmic number of attempts', async (t) => {
   for (const right of [1, 2, 3, 5, 17, 64, 200, 256]) {
     const tried: number[] = []
     const found = await smallest(async (kids) => {
@@ -131,7 +133,7 @@ t.test('the smallest pool is found, with few tries', async (t) => {
   t.equal(await always('hopeless'), undefined)
 })
 
-t.test('a target is a percentile of waiting or latency', async (t) => {
+t.test('simulate: --target checks a percentile of wait time or latency', async (t) => {
   const times = (most: number) => Float64Array.from({ length: 100 }, (_, i) => (i * most) / 100)
   const findings = { waits: times(10), latencies: times(100), unserved: 0 }
   const rest = { came: 100, slots: 0, cores: 0, samples: [] }
@@ -140,7 +142,7 @@ t.test('a target is a percentile of waiting or latency', async (t) => {
   t.notOk(isKept('p99 wait < 9ms'))
   t.ok(isKept('p50 latency<51ms'))
   t.notOk(isKept('p50 latency < 50ms'))
-  t.notOk(isKept('p99 wait < 10ms', 1), 'not if some were never served')
+  t.notOk(isKept('p99 wait < 10ms', 1), 'the target is missed if any request was not served')
   for (const text of ['p99 < 1ms', 'wait < 1ms', 'p99 wait < 1', 'p100 wait < 1ms']) {
     t.throws(() => targetOf(text), /--target must look like/, text)
   }

@@ -1,11 +1,11 @@
-/** Simulated time and cores: what happens when, and who gets a core. */
+/** Tests the simulator's virtual clock and CPU scheduler. */
 
 import t from 'tap'
 import { Clock, tick } from '../../../src/tools/simulate/clock.js'
 import { asleep, Machine, Process } from '../../../src/tools/simulate/machine.js'
 import { Random } from '../../explore/random.js'
 
-t.test('things happen in the order of their times, and then of their entries', async (t) => {
+t.test('Clock: runs callbacks in time order, with ties in scheduling order', async (t) => {
   const clock = new Clock()
   const random = new Random(1, 'times')
   const happened: number[][] = []
@@ -19,15 +19,15 @@ t.test('things happen in the order of their times, and then of their entries', a
   t.strictSame(happened, sorted)
 })
 
-t.test('what never comes is not entered, and the shortest time is not 0', async (t) => {
+t.test('Clock: ignores an infinite delay, and rounds a tiny one up to one tick', async (t) => {
   const clock = new Clock()
-  clock.after(Number.POSITIVE_INFINITY, () => t.fail('it has come'))
+  clock.after(Number.POSITIVE_INFINITY, () => t.fail('the callback must never run'))
   t.equal(clock.pass(), false)
   clock.after(tick / 3, () => {})
   t.equal(clock.next, tick)
 })
 
-/** A process that needs a core for so long, and then sleeps. */
+/** A process that uses a given amount of CPU time and then sleeps. */
 class Busy extends Process {
   doneAt = 0
   left: number
@@ -49,7 +49,7 @@ class Busy extends Process {
   }
 }
 
-/** When processes that begin together and need so long have done their work. */
+/** Starts processes with these CPU needs together, and returns when each one finishes. */
 function doneAt(
   cores: number,
   needs: readonly number[],
@@ -64,34 +64,35 @@ function doneAt(
   return all.map((process) => process.doneAt)
 }
 
-t.test('processes share the cores', async (t) => {
-  t.strictSame(doneAt(2, [100, 100]), [100, 100], 'each has its own')
+t.test('Machine: shares the CPUs among processes', async (t) => {
+  t.strictSame(doneAt(2, [100, 100]), [100, 100], 'each process has its own CPU')
   t.strictSame(doneAt(1, [100, 100]), [200, 201], 'they take turns')
-  t.strictSame(doneAt(1, [100, 10]), [110, 22], 'who needs little does not wait for the other')
+  t.strictSame(
+    doneAt(1, [100, 10]),
+    [110, 22],
+    'a short process does not wait for a long one to finish',
+  )
 })
 
-t.test(
-  'a process that is stopped, stands still or is killed leaves its core to others',
-  async (t) => {
-    const stop = ([first]: Busy[], clock: Clock) => {
-      clock.after(10, () => {
-        if (first) first.isStopped = true
-      })
-      clock.after(500, () => first?.machine.continue(first))
-    }
-    const [stopped = 0, other = 0] = doneAt(1, [100, 100], stop)
-    t.ok(other < 115 && stopped > 580, `${other} and ${stopped}`)
-    const stand = ([first]: Busy[]) => {
-      if (first) first.standsFor = 50
-    }
-    t.strictSame(doneAt(1, [10, 100], stand), [74, 110], 'others go on while it stands')
-    const kill = ([first]: Busy[], clock: Clock) => {
-      clock.after(10, () => {
-        if (first) first.doing = 'gone'
-      })
-    }
-    const [killed, left = 0] = doneAt(1, [100, 100], kill)
-    t.equal(killed, 0)
-    t.ok(left < 115, `${left}`)
-  },
-)
+t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (t) => {
+  const stop = ([first]: Busy[], clock: Clock) => {
+    clock.after(10, () => {
+      if (first) first.isStopped = true
+    })
+    clock.after(500, () => first?.machine.continue(first))
+  }
+  const [stopped = 0, other = 0] = doneAt(1, [100, 100], stop)
+  t.ok(other < 115 && stopped > 580, `${other} and ${stopped}`)
+  const stand = ([first]: Busy[]) => {
+    if (first) first.standsFor = 50
+  }
+  t.strictSame(doneAt(1, [10, 100], stand), [74, 110], 'others run while it is blocked')
+  const kill = ([first]: Busy[], clock: Clock) => {
+    clock.after(10, () => {
+      if (first) first.doing = 'gone'
+    })
+  }
+  const [killed, left = 0] = doneAt(1, [100, 100], kill)
+  t.equal(killed, 0)
+  t.ok(left < 115, `${left}`)
+})

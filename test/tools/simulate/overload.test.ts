@@ -1,4 +1,4 @@
-/** Traffic spikes in simulated time, with the real parent and the real kids: what clients get. */
+/** Simulates traffic spikes against the real parent and kid logic, and checks what clients get. */
 
 import t from 'tap'
 import { queuedInKids } from '../../../src/core/listeners/newest-first.js'
@@ -13,14 +13,14 @@ import fc from '../../fast-check.js'
 
 const wait = (lasts: number): Part => ({ does: 'wait', lasts })
 const compute = (lasts: number): Part => ({ does: 'compute', lasts })
-/** Two kids serve 50 of these per second. */
+/** Two kids can serve 50 of these per second. */
 const page = [wait(10), compute(20), wait(10), compute(20)]
 
 interface Spike {
   readonly rate: number
   readonly parts?: readonly Part[]
   readonly settings?: Partial<CoreSettings>
-  /** The share of clients that wait for ever. The others hang up after 2 s. */
+  /** The fraction of clients that wait forever. The others disconnect after 2 s. */
   readonly patient?: number
   readonly seed?: number
   readonly meanwhile?: (server: Server) => void
@@ -28,7 +28,7 @@ interface Spike {
 
 const [spikeMs, afterMs, timeoutMs] = [20_000, 6_000, 2_000]
 
-/** Plays a spike, and then a load of 20 per second. */
+/** Simulates a spike, followed by 20 requests per second. */
 function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }: Spike) {
   const random = randomFrom(seed)
   const sent = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
@@ -60,7 +60,7 @@ function play({ rate, parts = page, settings, patient = 0, seed = 1, meanwhile }
   const begin = server.now
   for (let at = 0; at < spikeMs + afterMs; ) {
     server.clock.after(at, () => {
-      // A real parent keeps new clients out once it stops.
+      // A real parent admits no new clients once it is stopping.
       if (server.parent.state.phase !== 'running') return
       const request = { after: 0, parts }
       const client = server.connect(0, [request])
@@ -121,7 +121,7 @@ t.test('simulated spike: without enough hang-ups, requests stay in order', async
   t.match(
     play({ rate: 100, patient: 0.95 }),
     { switches: 0, failedPatient: 0 },
-    'a few odd clients',
+    'a few impatient clients',
   )
   t.match(play({ rate: 20, parts: [wait(3_000)] }), { switches: 0 }, 'a slow app without a queue')
 })

@@ -1,4 +1,4 @@
-/** Simulated kids that block answer their pings late, and the real core finds out. */
+/** Tests that the real core detects simulated kids that block and answer their pings late. */
 
 import t from 'tap'
 import type { Effect } from '../../../src/core/events.js'
@@ -7,7 +7,10 @@ import type { Part } from '../../../src/tools/simulate/client.js'
 import { Server } from '../../../src/tools/simulate/server.js'
 import { settingsWith } from '../../core/scene.js'
 
-/** Serves one client whose request is this, with a kid that has so many slots. Returns what the core has said of it. */
+/**
+ * Serves one request with this handler phase in a kid with `slots` slots, and summarizes the core's
+ * effects.
+ */
 function serve(part: Part, slots: number) {
   const effects: Effect[] = []
   const settings = settingsWith({ startKids: 1, maxKids: 1, slots, hangTimeout: 4_000 })
@@ -34,15 +37,21 @@ function serve(part: Part, slots: number) {
   }
 }
 
-t.test('a kid that computes or blocks for long is named, and served its client', async (t) => {
-  for (const does of ['compute', 'block'] as const) {
-    const { pings, blocked, reasons, answered } = serve({ does, lasts: 9_000 }, 1)
-    t.ok(pings > 0, 'it was pinged')
-    t.strictSame({ blocked, reasons, answered }, { blocked: 1, reasons: [], answered: 1 }, does)
-  }
-})
+t.test(
+  'simulated hangTimeout: a blocked one-slot kid is logged, and still serves its client',
+  async (t) => {
+    for (const does of ['compute', 'block'] as const) {
+      const { pings, blocked, reasons, answered } = serve({ does, lasts: 9_000 }, 1)
+      t.ok(pings > 0, 'the kid was pinged')
+      t.strictSame({ blocked, reasons, answered }, { blocked: 1, reasons: [], answered: 1 }, does)
+    }
+  },
+)
 
-t.test('a kid that others wait for too is killed, and one that only waits is not', async (t) => {
-  t.match(serve({ does: 'compute', lasts: 9_000 }, 2), { reasons: ['hangs'], answered: 0 })
-  t.match(serve({ does: 'wait', lasts: 9_000 }, 2), { reasons: [], blocked: 0, answered: 1 })
-})
+t.test(
+  'simulated hangTimeout: a blocked multi-slot kid is killed, but a waiting one is not',
+  async (t) => {
+    t.match(serve({ does: 'compute', lasts: 9_000 }, 2), { reasons: ['hangs'], answered: 0 })
+    t.match(serve({ does: 'wait', lasts: 9_000 }, 2), { reasons: [], blocked: 0, answered: 1 })
+  },
+)

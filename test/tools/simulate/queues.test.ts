@@ -1,4 +1,7 @@
-/** The simulated server agrees with queueing theory, where that has an answer: Erlang C, and Pollaczek and Khinchine. */
+/**
+ * Tests that the simulator agrees with queueing theory: the Erlang C and Pollaczek-Khinchine
+ * formulas.
+ */
 
 import t, { type Test } from 'tap'
 import { Clock } from '../../../src/tools/simulate/clock.js'
@@ -10,10 +13,13 @@ import { workOf } from '../../../src/tools/simulate/sizing/work.js'
 import { settingsWith } from '../../core/scene.js'
 
 const clients = 50_000
-/** The mean time of a request, in milliseconds: beside it, the 2 ms are nothing for which a kid may collect what it reports. */
+/**
+ * The mean service time. It is long, so that the 2 ms for which a kid may batch its status lines
+ * are negligible.
+ */
 const mean = 1_000
 
-/** Plays requests that come by chance and keep this part of the kids busy. */
+/** Simulates Poisson arrivals at a rate that gives the utilization `busy`. */
 function serve(
   kids: number,
   busy: number,
@@ -30,20 +36,23 @@ function meanOf(times: Float64Array): number {
   return times.reduce((sum, time) => sum + time, 0) / times.length
 }
 
-/** The part of all clients that wait, with so many servers and so many of them busy on average (Erlang C). */
+/**
+ * Erlang C: the probability that a client waits, with `servers` servers and an offered load of
+ * `load`.
+ */
 function erlangC(servers: number, load: number): number {
   let blocked = 1
   for (let n = 1; n <= servers; n++) blocked = (load * blocked) / (n + load * blocked)
   return blocked / (1 - (load / servers) * (1 - blocked))
 }
 
-/** Passes if a figure is as near to theory as so many clients can bring it. */
+/** Asserts that a value is within a relative tolerance of the theoretical one. */
 function near(t: Test, found: number, right: number, within: number, what: string): void {
   const part = Math.abs(found / right - 1)
   t.ok(part < within, `${what}: ${found.toFixed(2)}, and in theory ${right.toFixed(2)}`)
 }
 
-t.test('M/M/k: whoever waits does so for as long as Erlang says', async (t) => {
+t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
   for (const [kids, slots, busy] of [
     [1, 1, 0.5],
     [4, 1, 0.8],
@@ -61,14 +70,14 @@ t.test('M/M/k: whoever waits does so for as long as Erlang says', async (t) => {
   }
 })
 
-t.test('M/D/1: a kid that computes equally long for all', async (t) => {
+t.test('simulate M/D/1: the mean wait matches Pollaczek-Khinchine', async (t) => {
   for (const busy of [0.3, 0.7]) {
     const { waits } = serve(1, busy, `${mean}ms cpu`)
     near(t, meanOf(waits), (busy * mean) / (2 * (1 - busy)), 0.1, `${busy} busy`)
   }
 })
 
-t.test('with more kids than cores, the cores are what clients wait for', async (t) => {
+t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async (t) => {
   const load = atRate(0.018, workOf('100ms cpu'), 10_000, 1)
   const scene = { load, backlog: clients, kidStarts: 30 }
   const of = (kids: number, cores: number) =>
@@ -79,7 +88,7 @@ t.test('with more kids than cores, the cores are what clients wait for', async (
   t.ok(latency(many) > 0.5 * latency(few), 'and more kids do not help')
 })
 
-t.test('hosts that clients choose by chance are queues of their own', async (t) => {
+t.test('simulate: with random balancing, each host is an independent M/M/1 queue', async (t) => {
   const busy = 0.6
   const shared = { hosts: 3, balance: 'random' } as const
   const { waits, unserved } = serve(1, busy, `exp ${mean}ms wait`, shared)
@@ -88,7 +97,7 @@ t.test('hosts that clients choose by chance are queues of their own', async (t) 
   near(t, at(waits, 0.99), (mean * Math.log(100 * busy)) / (1 - busy), 0.1, 'p99')
 })
 
-t.test('the more a balancer knows of its hosts, the shorter clients wait', async (t) => {
+t.test('simulate: least-connections beats round-robin, which beats random balancing', async (t) => {
   const of = (balance: Balance) => {
     const { waits } = serve(2, 0.7, `exp ${mean}ms wait`, { hosts: 3, balance })
     return meanOf(waits)
@@ -97,12 +106,12 @@ t.test('the more a balancer knows of its hosts, the shorter clients wait', async
   const [random = 0, inTurn = 0, least = 0] = waits
   t.ok(random > 1.1 * inTurn && inTurn > 1.1 * least, `${waits.map(Math.round)} ms`)
   const asked = of('agent')
-  t.ok(asked < 1.1 * inTurn, `to ask does no harm: ${Math.round(asked)} ms`)
+  t.ok(asked < 1.1 * inTurn, `the agent check does no harm: ${Math.round(asked)} ms`)
   const one = meanOf(serve(6, 0.7, `exp ${mean}ms wait`).waits)
-  t.ok(least > one, `one host with as many kids has the shortest: ${Math.round(one)} ms`)
+  t.ok(least > one, `one host with all the kids has the shortest wait: ${Math.round(one)} ms`)
 })
 
-t.test('the balancer that asks gives less to a host that cannot keep up', async (t) => {
+t.test('simulate: the agent check shifts load away from an overloaded host', async (t) => {
   const clock = new Clock()
   const hosts = [1, 4].map((kids) => {
     const settings = settingsWith({ startKids: kids, maxKids: kids })

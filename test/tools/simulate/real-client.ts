@@ -1,4 +1,7 @@
-/** Sends the requests of a simulated load to a real server on loopback. One loop over system calls, so that it sends in time. */
+/**
+ * Replays a simulated load against a real server on loopback. It is a single loop over system
+ * calls, so that requests are sent on time.
+ */
 
 import { close, connect, poll, read, writeText } from '../../../src/system/descriptors.js'
 import { negated } from '../../../src/system/errno.js'
@@ -6,23 +9,25 @@ import { addToEpoll, openEpoll, waitOnEpoll } from '../../../src/tools/herd/lab/
 import type { Load } from '../../../src/tools/simulate/sizing/load.js'
 
 const EAGAIN = negated('EAGAIN')
-/** How long, in milliseconds, the last answers may take. */
+/** How long to wait for the last responses after the load ends. */
 const patience = 10_000
-/** More connections are not open at once. */
 const mostOpen = 512
 
-/** How long a request waited, and when it was served, from when it came. In milliseconds. */
+/** A request's wait time and total latency in milliseconds, both from when it was sent. */
 export interface Answer {
   readonly waited: number
   readonly latency: number
 }
 
-/** Milliseconds of a clock that all processes share. */
+/** Milliseconds on a clock that all processes share. */
 function now(): number {
   return Number(process.hrtime.bigint()) / 1e6
 }
 
-/** Blocks this process until all are answered. The first tenth does not count, as in a simulation. */
+/**
+ * Blocks this process until every request has a response. The first tenth is not measured, as in a
+ * simulation.
+ */
 export function drive(port: number, load: Load): Answer[] {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)

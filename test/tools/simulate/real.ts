@@ -1,6 +1,7 @@
 /**
- * `npm run explore -- real [--starts N] [--only TEXT]`: predicts how long clients of ten servers wait, and measures it with real
- * ones, which get the same requests at the same times. Each is started so often (5), in turns; figures are medians.
+ * `npm run explore -- real [--starts N] [--only TEXT]`: validates the simulator. It predicts the
+ * latencies of ten configurations, and measures real servers under the same requests at the same
+ * times. Each is started N times (default 5), in rotation, and the results are medians.
  */
 
 import { parseArgs } from 'node:util'
@@ -21,12 +22,11 @@ const { values } = parseArgs({
 })
 const starts = Number(values.starts)
 
-/** Of the machine that this is measured on. All settings leave half of them free. */
+/** The CPUs of the measuring machine. Every configuration leaves half of their capacity free. */
 const cores = 2
-/** For how long, in milliseconds, requests come. */
 const lasts = 10_000
 
-/** Kids, slots, requests a second, what each costs, and which block. */
+/** Each configuration is [kids, slots, requests per second, --service, --block]. */
 const all: readonly (readonly [number, number, number, string, string?])[] = [
   [4, 1, 100, '3ms cpu + 20ms wait'],
   [2, 8, 100, '3ms cpu + 20ms wait'],
@@ -40,12 +40,12 @@ const all: readonly (readonly [number, number, number, string, string?])[] = [
   [8, 1, 50, '5ms cpu + 100ms wait + 5ms cpu'],
 ]
 
-/** What clients see, in milliseconds and requests a second. */
+/** Latencies in milliseconds, and the rate in requests per second. */
 interface Figures {
   readonly p50: number
   readonly p99: number
   readonly rate: number
-  /** Which part of the time the kids waited for a core. */
+  /** The time that the server's processes waited for a CPU, as a fraction of the elapsed time. */
   readonly held: number
 }
 

@@ -1,4 +1,7 @@
-/** Plots are well-formed, have a mark for each figure and escape what they are told, whatever the figures are. */
+/**
+ * Tests that plots are well-formed SVG, have a mark for each value, and escape their text, for any
+ * input.
+ */
 
 import t from 'tap'
 import {
@@ -49,7 +52,7 @@ const draws: Readonly<Record<string, (cells: readonly Cell[], title: string) => 
   ...{ switchesPlot, percentilesPlot, drainPlot, sharesPlot, lorenzPlot, paretoPlot, queuePlot },
 }
 
-t.test('every plot of a run is well-formed, and two are never in one file', async (t) => {
+t.test('plots: every plot of a run is well-formed and has a unique file name', async (t) => {
   const groups = plotsOf(sampleRun())
   t.equal(groups.length, 8, 'each kind of plot')
   const files = groups.flatMap(({ plots }) => plots)
@@ -61,7 +64,7 @@ t.test('every plot of a run is well-formed, and two are never in one file', asyn
   }
 })
 
-t.test('nothing, zeros, huge and tiny figures', async (t) => {
+t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
   const none = { p50: null, p90: null, p99: null, p999: null, max: null }
   const zero = { ...measurement('accept', 'burst').perConnection }
   for (const key of Object.keys(zero)) Object.assign(zero, { [key]: 0 })
@@ -102,44 +105,44 @@ t.test('nothing, zeros, huge and tiny figures', async (t) => {
   }
 })
 
+t.test('switches plot: has a dot per kid count, error bars, and a label per line', async (t) => {
+  const lines = [1, 2, 3].flatMap((round) =>
+    (['accept', 'epoll'] as const).flatMap((name) =>
+      sweepKids.map((kids) => measurement(name, 'sweep', kids, round)),
+    ),
+  )
+  const svg = draw(switchesPlot(cells(...lines), 'sweep'))
+  t.equal(find(svg, { class: 'curve' }).length, 2)
+  t.equal(find(svg, { class: 'dot' }).length, 2 * sweepKids.length)
+  t.equal(find(svg, { class: 'range' }).length, 2 * sweepKids.length)
+  for (const text of ['accept', 'epoll', 'kids', 'switches per connection', '1', '64'])
+    t.ok(labels(svg).includes(text), text)
+  const [accept, epoll] = ['c0', 'c2'].map((name) => {
+    const dots = find(find(svg, { class: name })[0] as Node, { class: 'dot' })
+    return dots.map(({ attributes }) => Number(attributes.cy))
+  })
+  t.ok((epoll?.[0] ?? 0) - (epoll?.at(-1) ?? 0) > 150, 'epoll climbs')
+  t.ok(Math.abs((accept?.[0] ?? 0) - (accept?.at(-1) ?? 0)) < 30, 'accept does not')
+})
+
 t.test(
-  'switches: a dot for each number of kids, a bar for the range, a name for each line',
+  'shares plot: has one bar per kid, scaled to its share, and a fair-share line',
   async (t) => {
-    const lines = [1, 2, 3].flatMap((round) =>
-      (['accept', 'epoll'] as const).flatMap((name) =>
-        sweepKids.map((kids) => measurement(name, 'sweep', kids, round)),
-      ),
-    )
-    const svg = draw(switchesPlot(cells(...lines), 'sweep'))
-    t.equal(find(svg, { class: 'curve' }).length, 2)
-    t.equal(find(svg, { class: 'dot' }).length, 2 * sweepKids.length)
-    t.equal(find(svg, { class: 'range' }).length, 2 * sweepKids.length)
-    for (const text of ['accept', 'epoll', 'kids', 'switches per connection', '1', '64'])
-      t.ok(labels(svg).includes(text), text)
-    const [accept, epoll] = ['c0', 'c2'].map((name) => {
-      const dots = find(find(svg, { class: name })[0] as Node, { class: 'dot' })
-      return dots.map(({ attributes }) => Number(attributes.cy))
-    })
-    t.ok((epoll?.[0] ?? 0) - (epoll?.at(-1) ?? 0) > 150, 'epoll climbs')
-    t.ok(Math.abs((accept?.[0] ?? 0) - (accept?.at(-1) ?? 0)) < 30, 'accept does not')
+    const even = measurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
+    const one = measurement('epollexclusive', 'open', 4, 1, { kidsAccepted: [0, 40, 0, 0] })
+    t.strictSame(cells(even, one).map(sharesOf), [
+      [0.25, 0.25, 0.25, 0.25],
+      [1, 0, 0, 0],
+    ])
+    const svg = draw(sharesPlot(cells(even, one), 'shares'))
+    const bars = find(svg, { class: 'bar' }).map(({ attributes }) => Number(attributes.height))
+    t.strictSame(bars, [30, 30, 30, 30, 30, 0, 0, 0])
+    t.equal(find(svg, { class: 'fair' }).length, 2)
+    t.ok(labels(svg).includes('max 100 %'))
   },
 )
 
-t.test('shares: a bar a kid, as high as its part beside the fair line', async (t) => {
-  const even = measurement('accept', 'open', 4, 1, { kidsAccepted: [10, 10, 10, 10] })
-  const one = measurement('epollexclusive', 'open', 4, 1, { kidsAccepted: [0, 40, 0, 0] })
-  t.strictSame(cells(even, one).map(sharesOf), [
-    [0.25, 0.25, 0.25, 0.25],
-    [1, 0, 0, 0],
-  ])
-  const svg = draw(sharesPlot(cells(even, one), 'shares'))
-  const bars = find(svg, { class: 'bar' }).map(({ attributes }) => Number(attributes.height))
-  t.strictSame(bars, [30, 30, 30, 30, 30, 0, 0, 0])
-  t.equal(find(svg, { class: 'fair' }).length, 2)
-  t.ok(labels(svg).includes('max 100 %'))
-})
-
-t.test('queues: a row a strategy, all of one round and to one scale', async (t) => {
+t.test('queue plot: has one row per strategy, all from one round and on one scale', async (t) => {
   const at = (name: 'accept' | 'reuseport', round: number, depths: readonly number[]) =>
     measurement(name, 'stall', 8, round, {
       queueDepth: depths.map((depth, i): QueueSample => [i * 10, depth]),
@@ -148,14 +151,14 @@ t.test('queues: a row a strategy, all of one round and to one scale', async (t) 
     ...[at('accept', 1, [0, 9, 9]), at('reuseport', 1, [9, 9, 9])],
     ...[at('accept', 2, [0, 0, 0]), at('reuseport', 2, [1, 0, 0])],
     ...[at('accept', 3, [0, 1, 0]), at('reuseport', 3, [2, 4, 0])],
-    // Interrupted: not every strategy has it.
+    // An interrupted round, which not every strategy has.
     at('accept', 4, [2, 2, 2]),
   ]
   const svg = draw(queuePlot(cells(...lines), 'stall'))
   const texts = labels(svg)
   for (const text of ['accept', 'reuseport', 'max 1', 'max 4', 'rounds: 0 \u2013 9'])
     t.ok(texts.includes(text), text)
-  t.ok(texts.includes('milliseconds since the load began, round 3'), 'neither calm nor worst')
+  t.ok(texts.includes('milliseconds since the load began, round 3'), 'the median round is shown')
   const heights = ['c0', 'c4'].map((name) => {
     const { d = '' } =
       find(find(svg, { class: name })[0] as Node, { class: 'bar' })[0]?.attributes ?? {}
@@ -165,7 +168,7 @@ t.test('queues: a row a strategy, all of one round and to one scale', async (t) 
   t.strictSame(heights, [8, 32])
 })
 
-t.test('of many samples the deepest are kept', async (t) => {
+t.test('downsample: keeps the peak backlog', async (t) => {
   const some: QueueSample[] = [
     [0, 1],
     [10, 5],
@@ -195,7 +198,7 @@ t.test('of many samples the deepest are kept', async (t) => {
   )
 })
 
-t.test('the dashed line joins those that no other beats', async (t) => {
+t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', async (t) => {
   const at = (name: 'accept' | 'poll' | 'epoll', kidCpuUs: number, p99: number) =>
     measurement(name, 'open', 8, 1, {
       perConnection: { ...measurement(name, 'open').perConnection, kidCpuUs, parentCpuUs: 0 },
@@ -214,7 +217,7 @@ t.test('the dashed line joins those that no other beats', async (t) => {
   t.equal(front, `M${acceptX} ${acceptY}L${pollX} ${acceptY}L${pollX} ${pollY}`)
 })
 
-t.test('timeline: a mark a wakeup, filled where it got a connection', async (t) => {
+t.test('timeline plot: has a mark per wakeup, filled if the kid got the connection', async (t) => {
   const svg = draw(timelinePlot(timeline('epoll', 8, 10), 'epoll'))
   t.equal(find(svg, { class: 'dot' }).length, 10)
   t.equal(find(svg, { class: 'hollow' }).length, 70)
@@ -229,7 +232,7 @@ t.test('timeline: a mark a wakeup, filled where it got a connection', async (t) 
   t.strictSame(timelineText({ ...timeline('accept', 2, 1), wakes: [] }), [' 1', ' 2'])
 })
 
-t.test('timelines as text stand beside each other, if they are not too tall', async (t) => {
+t.test('text timelines: are printed side by side, unless they have too many kids', async (t) => {
   const lines = [timeline('epoll', 2, 3), timeline('accept', 2, 3), timeline('queue', 17, 3)]
   t.strictSame(stripsText(lines)?.split('\n').slice(1), [
     `  ${'accept'.padEnd(46)}epoll`,
@@ -239,7 +242,7 @@ t.test('timelines as text stand beside each other, if they are not too tall', as
   t.equal(stripsText([]), undefined)
 })
 
-t.test('hostile names are text', async (t) => {
+t.test('plots: markup and invalid characters in names are escaped', async (t) => {
   const name = `</text><script>alert('1')</script>&amp;"\u0000\ud800`
   const svg = draw(
     linePlot({
@@ -255,7 +258,7 @@ t.test('hostile names are text', async (t) => {
   t.equal(find(svg, { name: 'title' })[0]?.text, shown)
 })
 
-t.test('axes: ticks are within, ascending and not too many, for any values', async () => {
+t.test('scales: ticks are in range, ascending and few enough, for any values', async () => {
   const values = fc.array(fc.double({ min: 1e-9, max: 1e18, noNaN: true }), { maxLength: 20 })
   fc.assert(
     fc.property(values, fc.boolean(), (values, isLog) => {
@@ -269,7 +272,7 @@ t.test('axes: ticks are within, ascending and not too many, for any values', asy
   )
 })
 
-t.test('names never lie over each other', async () => {
+t.test('plots: labels never overlap', async () => {
   const wanted = fc.array(fc.double({ min: 50, max: 290, noNaN: true }), { maxLength: 12 })
   fc.assert(
     fc.property(wanted, (wanted) => {
@@ -283,7 +286,7 @@ t.test('names never lie over each other', async () => {
   )
 })
 
-t.test('numbers are short, and have the unit that suits', async (t) => {
+t.test('plots: numbers are short and have a suitable unit', async (t) => {
   t.strictSame([0, 0.012345, 1.2345, 12.345, 123.45, 12_345, 1e7].map(plain), [
     ...['0', '0.012', '1.23', '12.3', '123', '12345', '1e7'],
   ])

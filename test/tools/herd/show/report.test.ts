@@ -1,4 +1,7 @@
-/** The report from sample lines: well-formed, with its tables and warnings; files that are none of ours; the verdict. */
+/**
+ * Tests the HTML report on sample results: its structure, tables, warnings and verdict, and the
+ * rejection of invalid files.
+ */
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -33,12 +36,12 @@ function refusal(work: () => unknown): string {
   }
 }
 
-t.test('the page has everything in it, and asks the network for nothing', async (t) => {
+t.test('herd report: is complete and loads no external resources', async (t) => {
   const text = reportOf(sampleRun())
   const html = parseXml(text)
   const names = new Set(find(html, {}).map(({ name }) => name))
   for (const name of ['script', 'link', 'img', 'iframe', 'object']) t.notOk(names.has(name), name)
-  t.notMatch(text, /https?:|url\(|@import/, 'no address to load from')
+  t.notMatch(text, /https?:|url\(|@import/, 'no external URLs')
   for (const { attributes } of find(html, { name: 'a' })) {
     const target = attributes.href?.slice(1)
     t.equal(
@@ -54,7 +57,7 @@ t.test('the page has everything in it, and asks the network for nothing', async 
   t.match(html.text, 'Node.js v20.20.2 has no listen({ reusePort: true })')
 })
 
-t.test('rows, ratios, and "not resolved" where rounds contradict each other', async (t) => {
+t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', async (t) => {
   const at = (strategy: 'accept' | 'poll' | 'flock', round: number, switches: number) =>
     measurement(strategy, 'trickle', 8, round, {
       perConnection: {
@@ -90,7 +93,7 @@ t.test('rows, ratios, and "not resolved" where rounds contradict each other', as
   t.equal(few?.resolved, false, 'two rounds are too few')
 })
 
-t.test('if other programs had the cores, the report says so instead of a verdict', async (t) => {
+t.test('herd report: a busy machine gets a warning instead of a verdict', async (t) => {
   const lines = (others: number) =>
     ['poll', 'accept', 'queue'].map((name, at) =>
       measurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
@@ -102,7 +105,7 @@ t.test('if other programs had the cores, the report says so instead of a verdict
   t.notMatch(`${verdictOf(lines(0.1))} ${formatTables(lines(0.1))}`, /too busy/)
 })
 
-t.test('a switch because another program wants the core is no wake', async (t) => {
+t.test('herd report: involuntary context switches do not count as wakeups', async (t) => {
   const line = measurement('accept', 'trickle', 8, 1)
   const switches = metrics.switches(line)
   const perConnection = {
@@ -112,7 +115,7 @@ t.test('a switch because another program wants the core is no wake', async (t) =
   t.equal(metrics.switches({ ...line, perConnection }), switches)
 })
 
-t.test('warnings stand by the table and the plots they are about', async (t) => {
+t.test('herd report: warnings appear next to the affected table and plots', async (t) => {
   const client = { cpuUsPerConnection: 9, busy: 0.99, saturated: true }
   const warnings = ['3 connections failed. <b>', 'The client was the bottleneck.']
   const html = page([
@@ -132,7 +135,7 @@ t.test('warnings stand by the table and the plots they are about', async (t) => 
   t.match(html.text, 'failures: accept under open with 8 kids.')
 })
 
-t.test('a run that was interrupted is drawn with what it has', async (t) => {
+t.test('herd report: an interrupted run shows its partial results', async (t) => {
   t.match(page([run]).text, 'interrupted before anything was measured')
   const html = page([run, measurement('epoll', 'trickle'), timeline('epoll', 8, 3)])
   t.match(
@@ -148,19 +151,22 @@ t.test('a run that was interrupted is drawn with what it has', async (t) => {
   t.strictSame(missingOf(run, sampleRun()), [])
 })
 
-t.test('pictures come before tables, and each strategy has a colour of its own', async (t) => {
-  const text = reportOf(sampleRun())
-  t.ok(text.lastIndexOf('<svg') < text.indexOf('<table'))
-  const classes = strategyNames.map(colourOf)
-  const css = themeCss(':root').split('@media')
-  for (const theme of css) {
-    const colours = classes.map((name) => new RegExp(`--${name}:(#\\w+);`).exec(theme)?.[1])
-    t.notOk(colours.includes(undefined))
-    t.equal(new Set(colours).size, strategyNames.length)
-  }
-})
+t.test(
+  'herd report: plots come before tables, and each strategy has a distinct color',
+  async (t) => {
+    const text = reportOf(sampleRun())
+    t.ok(text.lastIndexOf('<svg') < text.indexOf('<table'))
+    const classes = strategyNames.map(colourOf)
+    const css = themeCss(':root').split('@media')
+    for (const theme of css) {
+      const colours = classes.map((name) => new RegExp(`--${name}:(#\\w+);`).exec(theme)?.[1])
+      t.notOk(colours.includes(undefined))
+      t.equal(new Set(colours).size, strategyNames.length)
+    }
+  },
+)
 
-t.test('the verdict is made from the figures', async (t) => {
+t.test('herd report: the verdict is derived from the measurements', async (t) => {
   const [, ...lines] = sampleRun()
   const number = String.raw`\d+(\.\d+)?`
   t.match(
@@ -181,23 +187,23 @@ t.test('the verdict is made from the figures', async (t) => {
 const fileOf = (lines: readonly object[]) =>
   lines.map((line) => `${JSON.stringify(line)}\n`).join('')
 
-t.test('what is written is read back, whatever was in it', async (t) => {
+t.test('parseResults: reads back what was written', async (t) => {
   const lines = sampleRun(1)
   t.strictSame(parseResults(fileOf(lines), 'f'), lines)
   const { format, ...first } = run
   t.equal(format, 1)
-  // The first release had no format, and the last end of line may be missing.
+  // Files from the first release have no `format`, and the final newline may be missing.
   t.strictSame(parseResults(JSON.stringify(first), 'f'), [first])
 })
 
-t.test('a run that saw no queue is drawn without one', async (t) => {
+t.test('herd report: omits the queue plot if there are no backlog samples', async (t) => {
   const seen = measurement('accept', 'stall')
   t.ok(seen.queueDepth.length > 0)
   t.match(page([run, seen]).text, 'Queue depth over time')
   t.notMatch(page([run, { ...seen, queueDepth: [] }]).text, 'Queue depth over time')
 })
 
-t.test('a file that is none of ours is refused by line', async (t) => {
+t.test('parseResults: rejects an invalid file and names the line', async (t) => {
   const good = JSON.stringify(run)
   const some = measurement('accept', 'open')
   const because = (...lines: string[]) => refusal(() => parseResults(lines.join('\n'), 'f.jsonl'))
@@ -231,7 +237,7 @@ t.test('a file that is none of ours is refused by line', async (t) => {
 })
 
 t.test(
-  'the files: a page, its plots and no others of ours; what cannot be written is said',
+  'writeReport: writes the page and plots, removes only old plots, and reports write errors',
   async (t) => {
     const into = shortDirectory(t)
     const out = join(into, 'new')
@@ -252,7 +258,7 @@ t.test(
   },
 )
 
-t.test('herd report reads a file and draws beside it', async (t) => {
+t.test('herd report: reads a results file and writes the report next to it', async (t) => {
   const into = shortDirectory(t)
   const file = join(into, 'results.jsonl')
   writeFileSync(file, fileOf(sampleRun(1)))

@@ -1,4 +1,4 @@
-/** Made-up lines of results.jsonl, the shape of what is measured: for tests of plots and of the report. */
+/** Synthetic but realistic results.jsonl records, for testing the plots and the report. */
 
 import type {
   MeasurementLine,
@@ -13,7 +13,7 @@ import {
   strategyOf,
 } from '../../../../src/tools/herd/strategies.js'
 
-/** The same numbers every time. */
+/** A seeded generator, so that the samples are reproducible. */
 function random(seed: number): () => number {
   let state = seed
   return () => {
@@ -37,7 +37,7 @@ export const run: RunLine = {
   },
 }
 
-/** Switches of kids and of the parent per connection, roughly those of the reference table. */
+/** Typical context switches per connection, of the kids and of the parent. */
 function switchesOf(strategy: StrategyName, kids: number): [number, number] {
   switch (strategy) {
     case 'poll':
@@ -57,7 +57,7 @@ function switchesOf(strategy: StrategyName, kids: number): [number, number] {
   }
 }
 
-/** A measurement; `changes` go over what is made up. */
+/** A synthetic measurement, with `changes` applied on top. */
 export function measurement(
   strategy: StrategyName,
   shape: ShapeName,
@@ -115,7 +115,7 @@ export function measurement(
             ]),
           }
         : null,
-    // Node's own listeners tell nothing.
+    // The backlog is unknown when Node.js opens the listeners itself.
     queueDepth:
       strategy === 'cluster-reuseport'
         ? []
@@ -126,7 +126,7 @@ export function measurement(
   }
 }
 
-/** Connections 2 ms apart; under a herd all kids wake for each. */
+/** A timeline of connections 2 ms apart. For poll and epoll, all kids wake for each. */
 export function timeline(strategy: StrategyName, kids: number, connections: number): TimelineLine {
   const herd = strategy === 'epoll' || strategy === 'poll'
   const wakes: [number, number, 0 | 1][] = []
@@ -140,7 +140,7 @@ export function timeline(strategy: StrategyName, kids: number, connections: numb
   return { type: 'timeline', strategy, kids, wakes }
 }
 
-/** A whole run with all shapes. */
+/** A complete run with all shapes. */
 export function sampleRun(rounds = 3): [RunLine, ...ResultLine[]] {
   const lines: ResultLine[] = [
     {

@@ -1,10 +1,13 @@
-/** A strict reader of XML, so far as our pages have any: whatever is not well-formed throws. */
+/**
+ * A strict parser for the subset of XML that the reports use. It throws on anything that is not
+ * well-formed.
+ */
 
 export interface Node {
   readonly name: string
   readonly attributes: Readonly<Record<string, string>>
   readonly children: readonly Node[]
-  /** All text within, its entities read. */
+  /** All text inside the element, with entities decoded. */
   readonly text: string
 }
 
@@ -19,7 +22,7 @@ const entities: Readonly<Record<string, string>> = {
 }
 
 function decode(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what XML forbids.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: XML forbids exactly these characters.
   if (/[<\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]/.test(text))
     throw new Error(`not allowed in text: ${JSON.stringify(text)}`)
   return text.replaceAll(/&[^;]{0,10};?/g, (entity) => {
@@ -29,7 +32,7 @@ function decode(text: string): string {
   })
 }
 
-/** The root element of a document. */
+/** Parses a document and returns its root element. */
 export function parseXml(source: string): Node {
   const root: Open = { name: '', attributes: {}, children: [], text: '' }
   const open = [root]
@@ -70,7 +73,7 @@ export function parseXml(source: string): Node {
   return only
 }
 
-/** All elements of a class, or of a name, below a node. */
+/** Finds all descendants with the given class or tag name. */
 export function find(node: Node, wanted: { class?: string; name?: string }): Node[] {
   return node.children.flatMap((child) => {
     const classes = (child.attributes.class ?? '').split(' ')

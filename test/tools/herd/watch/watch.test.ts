@@ -1,4 +1,7 @@
-/** `preforkd herd watch` sees kids, switches and queues of a real small server, and says what it cannot see. */
+/**
+ * Tests that `preforkd herd watch` reports the kids, context switches and backlogs of a small real
+ * server, and what it cannot see.
+ */
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -13,7 +16,10 @@ import { type Sample, startOf, takeSample } from '../../../../src/tools/herd/wat
 import { watch } from '../../../../src/tools/herd/watch/watch.js'
 import { isAlive, offspring, signal as stop, until, within } from '../../../harness/processes.js'
 
-/** A parent with a listener and two kids, which it wakes 50 times a second; they end when it does. */
+/**
+ * A parent with a listener and two kids, which it wakes 50 times per second. They exit when it
+ * does.
+ */
 const server = `
   const { spawn } = require('node:child_process')
   const up = (port) => {
@@ -26,17 +32,17 @@ const server = `
   process.stdin.on('end', () => process.exit()).resume()
 `
 
-/** Starts it, behind a shell where that is wanted; gives what was started and the port. */
+/** Starts the server, optionally behind a shell. Returns the spawned pid and the port. */
 async function start(t: Test, behind: boolean): Promise<{ pid: number; port: number }> {
   const node = [process.execPath, '-e', server]
-  // With a second command the shell stays.
+  // A second command keeps the shell from exec'ing the first.
   const [command = '', ...args] = behind ? ['sh', '-c', '"$0" "$@"; true', ...node] : node
   const env = { PATH: process.env.PATH }
   const started = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'], env })
   const pid = started.pid as number
   const ended = once(started, 'exit')
   t.teardown(async () => {
-    // It ends, and its kids with it, when nobody holds the other end any more.
+    // The server and its kids exit on EOF of stdin.
     started.stdin.end()
     await within(ended, 'the server to end')
   })
@@ -44,63 +50,75 @@ async function start(t: Test, behind: boolean): Promise<{ pid: number; port: num
   return { pid, port: Number(`${told}`) }
 }
 
-t.test('a running server: its kids, what they do, and its queue', async (t) => {
-  const { pid, port } = await start(t, false)
-  // A server that is stopped accepts nothing: what comes stays in its queue.
-  await stop(pid, 'SIGSTOP')
-  const client = connect(port, '127.0.0.1')
-  t.teardown(() => client.destroy())
-  await within(once(client, 'connect'), 'the connection')
-  const texts: string[] = []
-  const signal = new AbortController().signal
-  await watch(pid, { seconds: 2, write: (text) => texts.push(text), signal, beat: 300 })
-  t.equal(texts.length, 3, 'a heading, and each look at once')
-  t.match(texts[0], /^time +pid +vol\/s +invol\/s +CPU % +delay ms\/s\n$/)
-  const lines = (texts[2] ?? '')
-    .trimEnd()
-    .split('\n')
-    .map((line) => line.replace(/^\d\d:\d\d:\d\d /, ''))
-  t.match(lines[0], new RegExp(`^parent +${pid} `))
-  t.strictSame(
-    lines
-      .slice(1, 3)
-      .map((line) => Number(line.split(/ +/)[1]))
-      .sort(),
-    offspring(pid).sort(),
-  )
-  t.match(lines[3], /^kids +2 /)
-  t.equal(lines[4], `queue 127.0.0.1:${port}: 1 waiting`)
-  process.kill(pid, 'SIGCONT')
-  const before = takeSample(pid)
-  const switches = () => {
-    const after = takeSample(pid)
-    if (before === undefined || after === undefined) throw new Error('it has gone')
-    return after.kids.map((kid) => ratesOf(kid, before, after)?.voluntary ?? 0)
-  }
-  await until(() => switches().every((each) => each > 0), 'both kids to wake')
-  await until(() => takeSample(pid)?.listeners[0]?.depth === 0, 'the queue to be empty')
+t.test(
+  'herd watch: shows the kids, their activity and the backlog of a running server',
+  async (t) => {
+    const { pid, port } = await start(t, false)
+    // A stopped server accepts nothing, so the connection stays in its backlog.
+    await stop(pid, 'SIGSTOP')
+    const client = connect(port, '127.0.0.1')
+    t.teardown(() => client.destroy())
+    await within(once(client, 'connect'), 'the connection')
+    const texts: string[] = []
+    const signal = new AbortController().signal
+    await watch(pid, { seconds: 2, write: (text) => texts.push(text), signal, beat: 300 })
+    t.equal(texts.length, 3, 'one write for the header, and one per sample')
+    t.match(texts[0], /^time +pid +vol\/s +invol\/s +CPU % +delay ms\/s\n$/)
+    const lines = (texts[2] ?? '')
+      .trimEnd()
+      .split('\n')
+      .map((line) => line.replace(/^\d\d:\d\d:\d\d /, ''))
+    t.match(lines[0], new RegExp(`^parent +${pid} `))
+    t.strictSame(
+      lines
+        .slice(1, 3)
+        .map((line) => Number(line.split(/ +/)[1]))
+        .sort(),
+      offspring(pid).sort(),
+    )
+    t.match(lines[3], /^kids +2 /)
+    t.equal(lines[4], `queue 127.0.0.1:${port}: 1 waiting`)
+    process.kill(pid, 'SIGCONT')
+    const before = takeSample(pid)
+    const switches = () => {
+      const after = takeSample(pid)
+      if (before === undefined || after === undefined) throw new Error('it has gone')
+      return after.kids.map((kid) => ratesOf(kid, before, after)?.voluntary ?? 0)
+    }
+    await until(() => switches().every((each) => each > 0), 'both kids to wake')
+    await until(() => takeSample(pid)?.listeners[0]?.depth === 0, 'the queue to be empty')
 
-  const pictures: string[] = []
-  await watch(pid, { seconds: 1, write: (text) => pictures.push(text), signal, beat: 50, rows: 9 })
-  t.equal(pictures.length, 1, 'on a terminal the picture is drawn anew')
-  t.ok(pictures[0]?.startsWith('\u001b[H\u001b[J'))
-  t.match(pictures[0], '... and 1 more kids', 'no more kids than fit')
-})
+    const pictures: string[] = []
+    await watch(pid, {
+      seconds: 1,
+      write: (text) => pictures.push(text),
+      signal,
+      beat: 50,
+      rows: 9,
+    })
+    t.equal(pictures.length, 1, 'a terminal gets one full redraw per sample')
+    t.ok(pictures[0]?.startsWith('\u001b[H\u001b[J'))
+    t.match(pictures[0], '... and 1 more kids', 'only as many kids as fit are shown')
+  },
+)
 
-t.test('where something stands between, the kids are those of the only child', async (t) => {
-  const { pid } = await start(t, true)
-  const sample = takeSample(pid)
-  const [parent] = offspring(pid)
-  t.equal(sample?.parent, parent)
-  t.strictSame([...(sample?.kids ?? [])].sort(), offspring(parent as number).sort())
-  t.equal(sample?.listeners.length, 1, 'its listener is found there')
-})
+t.test(
+  'herd watch: behind a wrapper process, the kids are the children of its only child',
+  async (t) => {
+    const { pid } = await start(t, true)
+    const sample = takeSample(pid)
+    const [parent] = offspring(pid)
+    t.equal(sample?.parent, parent)
+    t.strictSame([...(sample?.kids ?? [])].sort(), offspring(parent as number).sort())
+    t.equal(sample?.listeners.length, 1, "the child's listener is found")
+  },
+)
 
-t.test('the signal ends it at once; the end of the server is said', async (t) => {
+t.test('herd watch: stops at once on abort, and reports when the server exits', async (t) => {
   const mark = new AbortController()
   const watching = watch(process.pid, { seconds: Infinity, write: () => {}, signal: mark.signal })
   mark.abort()
-  await within(watching, 'the end of the watching')
+  await within(watching, 'the watch to end')
 
   const sleeper = spawn('sleep', ['60'])
   const ended = once(sleeper, 'exit')
@@ -125,36 +143,33 @@ function sample(changes: Partial<Sample>): Sample {
   return { at: 0, parent: 1, kids: [2, 3], costs: new Map(), ...rest, ...changes }
 }
 
-t.test(
-  'rates are for a second, never below zero, and unknown for a kid that has just come',
-  async (t) => {
-    const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
-    // Of the processes 1, 2 and so on.
-    const costs = (...all: Cost[]) => new Map(all.map((each, at) => [at + 1, each]))
-    const before = sample({ costs: costs(cost, nothing) })
-    const after = sample({
-      ...{ at: 1500, costs: costs(nothing, cost, cost), overflows: 2, drops: 3 },
-      listeners: [{ inode: 1, address: '[::1]:80', depth: 7 }],
-    })
-    t.strictSame(ratesOf(2, before, after), {
-      voluntary: 20,
-      involuntary: 2,
-      cpuPercent: 1,
-      delayMs: 2,
-    })
-    t.match(ratesOf(1, before, after), { voluntary: 0, cpuPercent: 0 })
-    t.strictSame(
-      linesOf({ ...before, kids: [2, 4] }, after).map((line) => line.replaceAll(/ +/g, ' ')),
-      [
-        ...['parent 1 0 0 0 0', 'kid 2 20 2 1 2', 'kid 3 - - - -', 'kids 2 20 2 1 2'],
-        ...['queue [::1]:80: 7 waiting', 'kids: 1 started, 1 exited'],
-        'listeners of this machine overflowed 2 times, dropped 3',
-      ],
-    )
-  },
-)
+t.test('herd watch: rates are per second, never negative, and unknown for a new kid', async (t) => {
+  const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
+  // Assigns the costs to pids 1, 2 and so on.
+  const costs = (...all: Cost[]) => new Map(all.map((each, at) => [at + 1, each]))
+  const before = sample({ costs: costs(cost, nothing) })
+  const after = sample({
+    ...{ at: 1500, costs: costs(nothing, cost, cost), overflows: 2, drops: 3 },
+    listeners: [{ inode: 1, address: '[::1]:80', depth: 7 }],
+  })
+  t.strictSame(ratesOf(2, before, after), {
+    voluntary: 20,
+    involuntary: 2,
+    cpuPercent: 1,
+    delayMs: 2,
+  })
+  t.match(ratesOf(1, before, after), { voluntary: 0, cpuPercent: 0 })
+  t.strictSame(
+    linesOf({ ...before, kids: [2, 4] }, after).map((line) => line.replaceAll(/ +/g, ' ')),
+    [
+      ...['parent 1 0 0 0 0', 'kid 2 20 2 1 2', 'kid 3 - - - -', 'kids 2 20 2 1 2'],
+      ...['queue [::1]:80: 7 waiting', 'kids: 1 started, 1 exited'],
+      'listeners of this machine overflowed 2 times, dropped 3',
+    ],
+  )
+})
 
-t.test('what cannot be seen is said', async (t) => {
+t.test('herd watch: explains which information is unavailable', async (t) => {
   t.strictSame(
     unseen(
       sample({ kids: [], hidden: [7, 8], costs: new Map([[7, { ...nothing, cpuNs: null }]]) }),
@@ -170,7 +185,7 @@ t.test('what cannot be seen is said', async (t) => {
   ])
 })
 
-t.test('listeners in /proc/net/tcp and tcp6', async (t) => {
+t.test('parseListeners: reads listeners from /proc/net/tcp and tcp6', async (t) => {
   const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:1F40 00000000:0000 0A 00000000:0000000A 00:00000000 00000000     0        0 4711 1 0000
    1: 0100007F:1F40 0100007F:A000 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 0000
@@ -184,7 +199,7 @@ t.test('listeners in /proc/net/tcp and tcp6', async (t) => {
   t.strictSame(parseListeners(''), [])
 })
 
-t.test('what is no process, and what is no number', async (t) => {
+t.test('herd watch and report: reject invalid pids, numbers and arguments', async (t) => {
   t.equal(startOf(4_194_305), undefined)
   const said = async (...argv: string[]) => {
     try {
