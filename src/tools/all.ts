@@ -1,4 +1,7 @@
-/** What the tools do. They are a program of their own in dist, so that no server loads them. To leave one out, delete its line. */
+/**
+ * Entry point of the developer tools. They are bundled separately in dist, so that a server never
+ * loads them. To leave a tool out, delete its line.
+ */
 
 import '../features/options.js'
 
