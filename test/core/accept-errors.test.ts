@@ -1,4 +1,4 @@
-/** What each failure of accept means; run with the other tests. */
+/** Tests the classification of accept() errors. */
 
 import t from 'tap'
 import { classOfAcceptError, mayAcceptAgain } from '../../src/core/listeners/accept-errors.js'
@@ -13,15 +13,18 @@ const classes = {
 }
 
 for (const [name, codes] of Object.entries(classes)) {
-  t.test(`what concerns: ${name}`, async (t) => {
-    for (const code of codes.split(' ')) {
-      t.equal(classOfAcceptError(code), name, code)
-      const again = name === 'nothing' && code !== 'EAGAIN' && code !== 'EWOULDBLOCK'
-      t.equal(mayAcceptAgain(code), again, `whether another accept may be tried after ${code}`)
-    }
-  })
+  t.test(
+    `accept errors: the errnos of class "${name}" are classified and retried correctly`,
+    async (t) => {
+      for (const code of codes.split(' ')) {
+        t.equal(classOfAcceptError(code), name, code)
+        const again = name === 'nothing' && code !== 'EAGAIN' && code !== 'EWOULDBLOCK'
+        t.equal(mayAcceptAgain(code), again, `whether accept() is retried after ${code}`)
+      }
+    },
+  )
 }
 
-t.test('a name that every object has is no errno', async (t) => {
+t.test('accept errors: an unknown errno counts as a system error', async (t) => {
   t.equal(classOfAcceptError('ECONSTRUCTOR'), 'system')
 })

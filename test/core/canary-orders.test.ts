@@ -1,4 +1,7 @@
-/** Reloads with canaries, crashes and stops in every order. `Scene` checks each step's invariants. */
+/**
+ * Runs canary reloads, crashes and stops in every order. `Scenario` checks the invariants of each
+ * step.
+ */
 
 import { strict as assert } from 'node:assert'
 import { test } from 'tap'
@@ -6,11 +9,11 @@ import type { CoreSettings } from '../../src/core/settings.js'
 import fc from '../fast-check.js'
 import { type Behavior, busyStage, type Stage } from './canary-stage.js'
 
-/** A stage, and the reloads that were begun on it. Like the parent, it has one at a time. */
+/** A simulated server and its reloads. Like the parent, it runs one reload at a time. */
 class Story {
   readonly stage: Stage
   #begun = 0
-  /** Reloads that a stop or a park has left without a result. */
+  /** Reloads that a stop or park ended without a result. */
   #abandoned = 0
 
   constructor(changes: Partial<CoreSettings>) {
@@ -79,10 +82,10 @@ function play(pool: Partial<CoreSettings>, sequence: readonly Move[]): void {
   const { state } = stage
   for (const move of sequence) {
     moves[move](story)
-    assert.ok(story.open === 0 || story.open === 1, 'each reload has one result at most')
+    assert.ok(story.open === 0 || story.open === 1, 'each reload has at most one result')
     const { canary, current } = state.generations
     const canaries = [...state.kids.values()].filter((kid) => kid.isCanary && kid.stage === 'up')
-    assert.ok(canaries.length <= 1, 'one kid at most tries a release')
+    assert.ok(canaries.length <= 1, 'at most one canary kid is up')
     if (state.phase !== 'running') assert.equal(canary, undefined)
     else if (!canary?.isBeside) assert.deepEqual(canaries, [], 'no kid outlives its canary')
     else {
@@ -95,7 +98,7 @@ function play(pool: Partial<CoreSettings>, sequence: readonly Move[]): void {
       )
     }
   }
-  // From now on every release is good, so everything must come to an end.
+  // From now on every release is good, so every reload must finish.
   stage.behaviors.clear()
   stage.blocked.clear()
   stage.startsSlowly = false
@@ -106,11 +109,11 @@ function play(pool: Partial<CoreSettings>, sequence: readonly Move[]): void {
   if (state.phase !== 'running') assert.equal(state.kids.size, 0)
   else if (state.generations.reload === undefined) {
     const others = stage.serving.filter((kid) => !kid.startsWith(`${state.generations.current}/`))
-    assert.deepEqual(others, [], 'one generation serves in the end')
+    assert.deepEqual(others, [], 'only one generation serves in the end')
   }
 }
 
-test('canary: a reload and any two further events, in every order', async (t) => {
+test('canary: invariants hold for a reload followed by any two events', async (t) => {
   const all = Object.keys(moves) as Move[]
   const [reloads, events] = [all.slice(0, 4), all.slice(3, 9)]
   for (const [name, pool] of Object.entries(pools)) {
@@ -127,7 +130,7 @@ test('canary: a reload and any two further events, in every order', async (t) =>
   }
 })
 
-test('canary: long random sequences of reloads, crashes and stops', async (t) => {
+test('canary: invariants hold for long random sequences of reloads, crashes and stops', async (t) => {
   const names = Object.keys(moves) as Move[]
   const move = fc.oneof(
     {

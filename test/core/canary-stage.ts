@@ -1,11 +1,11 @@
-/** A server in simulated time whose kids behave as their release says. For tests of canaries. */
+/** A server in simulated time whose kids behave according to their release, for canary tests. */
 
 import type { Effect, Event } from '../../src/core/events.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { ofType, Scene } from './scene.js'
 
-/** What the kids of a release do with a request. `broken` ones do not even start. */
+/** How the kids of a release handle a request. `broken` kids fail to start. */
 export type Behavior = 'good' | '500' | 'crash' | 'hang' | 'broken'
 
 const noResponses = () => ({ requests: 0, status500: 0, errors: 0 })
@@ -14,19 +14,19 @@ export class Stage {
   readonly scene: Scene
   /** Every effect so far. */
   readonly effects: Effect[] = []
-  /** The generation that took each request. */
+  /** The generation that served each request. */
   readonly servedBy: number[] = []
-  /** By generation; the default is `good`. */
+  /** The behavior of each generation; the default is `good`. */
   readonly behaviors = new Map<number, Behavior>()
-  /** Kids whose event loop does not turn. */
+  /** Kids whose event loop is blocked. */
   readonly blocked = new Set<number>()
-  /** If set, kids stay pending until it is cleared. */
+  /** While this is set, new kids stay pending. */
   startsSlowly = false
   /** If false, the protocol has no status codes. */
   speaksHttp = true
   #counts = { fresh: noResponses(), old: noResponses() }
 
-  /** A fixed pool that is up. */
+  /** Creates a fixed pool whose kids are up. */
   constructor(changes: Partial<CoreSettings> = {}) {
     const { startKids = 2 } = changes
     this.scene = new Scene({
@@ -49,7 +49,7 @@ export class Stage {
     return up.map(({ generation, index }) => `${generation}/${index}`).sort()
   }
 
-  /** How reloads have ended so far. */
+  /** The results of the reloads so far. */
   get results(): string[] {
     const ends = ['reloaded', 'reloadFailed', 'reloadStuck', 'canaryFailed', 'canaryAborted']
     return this.effects.map(({ type }) => type).filter((type) => ends.includes(type))
@@ -61,7 +61,7 @@ export class Stage {
     return up.at(which === 'new' ? -1 : 0)
   }
 
-  /** Feeds an event, and plays all that follows from it without time passing. */
+  /** Dispatches an event, and runs all its consequences without advancing time. */
   feed(event: Event): void {
     this.#note(this.scene.feed(event))
     this.settle()
@@ -71,7 +71,8 @@ export class Stage {
     this.behaviors.set(this.state.generations.last + 1, behavior)
     this.#counts = { fresh: noResponses(), old: noResponses() }
     const settings = { ...this.state.settings, ...changes }
-    // As the parent does if old kids leave first, it counts what they answered before.
+    // If old kids are drained first, the parent uses their earlier responses as the baseline. Do
+    // the same.
     if (settings.reloadStep === 0 || settings.reloadStep === 'all') this.#counts.old.requests = 32
     this.feed({ type: 'reload', settings, check: { durationMs } })
   }
@@ -81,7 +82,7 @@ export class Stage {
     if (kid !== undefined) this.feed({ type: 'reaped', kid: kid.number })
   }
 
-  /** Sends requests, one after another, `gapMs` apart. */
+  /** Sends `count` sequential requests, `gapMs` apart. */
   request(count: number, gapMs = 10): void {
     for (let sent = 0; sent < count && this.state.phase === 'running'; sent++) {
       this.#note(this.scene.arrive())
@@ -90,7 +91,7 @@ export class Stage {
     }
   }
 
-  /** Lets time pass. The parent looks at its kids at each full second. */
+  /** Advances time, with the parent's tick at each full second. */
   pass(milliseconds: number): void {
     const { scene } = this
     const end = scene.now + milliseconds
@@ -102,7 +103,7 @@ export class Stage {
     }
   }
 
-  /** Takes turns until no kid has anything to say. */
+  /** Runs turns until no kid has anything left to do. */
   settle(): void {
     for (let turns = 0; turns < 200; turns++) {
       const effects = this.scene.turn()
@@ -113,7 +114,7 @@ export class Stage {
     throw new Error('the server does not come to rest')
   }
 
-  /** Lets a kid do one thing. Returns false if it has nothing to do. */
+  /** Lets a kid take one action. Returns false if it has nothing to do. */
   #act(kid: Kid): boolean {
     const { scene } = this
     const { number, stage, generation } = kid
@@ -153,7 +154,7 @@ export class Stage {
   }
 }
 
-/** A server that has just had traffic. */
+/** A simulated server that has just had traffic. */
 export function busyStage(changes: Partial<CoreSettings> = {}): Stage {
   const stage = new Stage(changes)
   stage.request(10)

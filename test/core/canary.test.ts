@@ -1,4 +1,4 @@
-/** Reloads that prove their release on traffic, in simulated time. */
+/** Tests reloads that check their release on traffic, in simulated time. */
 
 import { test } from 'tap'
 import { busyStage, Stage } from './canary-stage.js'
@@ -8,12 +8,12 @@ const minute = 60_000
 const old = ['1/0', '1/1']
 const count = (all: readonly number[], one: number) => all.filter((each) => each === one).length
 
-test('check: one new kid joins, and no old kid leaves before 20 good responses', async (t) => {
+test('reload check: one new kid joins, and no old kid drains before 20 good responses', async (t) => {
   const stage = busyStage()
   stage.reload('good', 0, { slots: 9 })
   stage.request(38)
   t.same(stage.serving, [...old, '2/0'])
-  t.equal(count(stage.servedBy, 2), 19, 'it gets every other request')
+  t.equal(count(stage.servedBy, 2), 19, 'the canary gets every other request')
   t.equal(stage.state.settings.slots, 4, 'the old settings still apply')
   stage.request(1)
   t.same([stage.results, stage.serving], [['reloaded'], ['2/0', '2/1']])
@@ -21,7 +21,7 @@ test('check: one new kid joins, and no old kid leaves before 20 good responses',
   t.equal(stage.state.settings.slots, 9)
 })
 
-test('check: passes after 3 s with little traffic', async (t) => {
+test('reload check: passes after 3 s with little traffic', async (t) => {
   const stage = busyStage()
   stage.reload('500')
   stage.request(2, 1_000)
@@ -31,7 +31,7 @@ test('check: passes after 3 s with little traffic', async (t) => {
   t.same(stage.results, ['reloaded'])
 })
 
-test('check: a server without recent traffic reloads at once', async (t) => {
+test('reload check: a server without recent traffic reloads immediately', async (t) => {
   const idle = busyStage()
   idle.pass(2_000)
   const tried = new Stage()
@@ -42,7 +42,7 @@ test('check: a server without recent traffic reloads at once', async (t) => {
   }
 })
 
-test('check: a release that answers 500 is drained, and the old one carries on', async (t) => {
+test('reload check: a release that answers 500 is drained, and the old one keeps serving', async (t) => {
   const stage = busyStage()
   const { settings } = stage.state
   stage.reload('500', 0, { maxKids: 5, leastKids: 5 })
@@ -55,7 +55,7 @@ test('check: a release that answers 500 is drained, and the old one carries on',
   t.equal(stage.state.settings, settings)
 })
 
-test('check: a release that does not start fails as it does without a check', async (t) => {
+test('reload check: a release that does not start fails like an unchecked reload', async (t) => {
   const stage = busyStage()
   stage.reload('broken')
   t.same([stage.results, stage.serving], [['reloadFailed'], old])
@@ -64,7 +64,7 @@ test('check: a release that does not start fails as it does without a check', as
 for (const speaksHttp of [true, false]) {
   const protocol = speaksHttp ? 'HTTP' : 'TCP'
   for (const behavior of ['crash', 'hang'] as const) {
-    test(`check: two kids that ${behavior} fail a reload (${protocol})`, async (t) => {
+    test(`reload check: two kids that ${behavior} fail the reload (${protocol})`, async (t) => {
       const stage = busyStage()
       stage.speaksHttp = speaksHttp
       stage.reload(behavior)
@@ -76,7 +76,7 @@ for (const speaksHttp of [true, false]) {
     })
   }
 
-  test(`check: after one death, a second kid proves the release anew (${protocol})`, async (t) => {
+  test(`reload check: after one crash, a second kid restarts the check (${protocol})`, async (t) => {
     const stage = busyStage()
     stage.speaksHttp = speaksHttp
     stage.reload('good')
@@ -89,7 +89,7 @@ for (const speaksHttp of [true, false]) {
   })
 }
 
-test('check: the verdict waits for a blocked event loop to turn', async (t) => {
+test('reload check: the verdict waits for a blocked canary to answer its ping', async (t) => {
   const stage = busyStage({ hangTimeout: 30_000 })
   stage.reload('good')
   stage.blocked.add(3)
@@ -100,7 +100,7 @@ test('check: the verdict waits for a blocked event loop to turn', async (t) => {
   t.same(stage.results, ['reloaded'])
 })
 
-test('check: a waiting reload ends a check whose kid is blocked, but no other', async (t) => {
+test('reload check: a queued reload aborts the check only if its kid is blocked', async (t) => {
   for (const [behavior, result] of [
     ['hang', 'canaryAborted'],
     ['good', 'reloaded'],
@@ -113,14 +113,14 @@ test('check: a waiting reload ends a check whose kid is blocked, but no other', 
   }
 })
 
-test('check: a kid that is recycled has not crashed', async (t) => {
+test('reload check: a recycled kid does not count as a crash', async (t) => {
   const stage = busyStage({ maxConnections: 1 })
   stage.reload('good')
   stage.request(60)
   t.same(stage.results, ['reloaded'])
 })
 
-test("check with reloadStep 'all': runs after the switch", async (t) => {
+test("reload check with reloadStep 'all': runs after the switchover", async (t) => {
   for (const [behavior, result] of [
     ['good', 'reloaded'],
     ['500', 'canaryFailed'],
@@ -136,7 +136,7 @@ test("check with reloadStep 'all': runs after the switch", async (t) => {
   }
 })
 
-test('check with reloadStep 0: a failure stops the reload, and no old kid starts again', async (t) => {
+test('reload check with reloadStep 0: a failure halts the reload, and no old kid is respawned', async (t) => {
   const stage = busyStage({ reloadStep: 0, startKids: 3 })
   const generations = () => stage.serving.map((kid) => kid[0]).join('')
   stage.reload('500')
@@ -152,7 +152,7 @@ test('check with reloadStep 0: a failure stops the reload, and no old kid starts
   t.same([stage.results, generations()], [['canaryFailed', 'reloaded'], '333'])
 })
 
-test('check with reloadStep 0: ends also if a crashed kid has no place for a successor', async (t) => {
+test('reload check with reloadStep 0: finishes even if a crashed kid gets no successor', async (t) => {
   const shrunk = busyStage({ reloadStep: 0 })
   const onDemand = busyStage({ reloadStep: 0, startKids: 1, leastKids: 0 })
   for (const stage of [shrunk, onDemand]) {
@@ -164,7 +164,7 @@ test('check with reloadStep 0: ends also if a crashed kid has no place for a suc
   }
 })
 
-test('canary: has its own index and the share of one kid, until its time is up', async (t) => {
+test("canary: has its own index and one kid's share of the traffic for its whole duration", async (t) => {
   const stage = new Stage({ startKids: 3 })
   stage.reload('good', minute)
   t.same(stage.serving, ['1/0', '1/1', '1/2', '2/3'])
@@ -176,7 +176,7 @@ test('canary: has its own index and the share of one kid, until its time is up',
   t.same([stage.results, stage.serving], [['reloaded'], ['2/0', '2/1', '2/2']])
 })
 
-test('canary: the old generation replaces and adds kids meanwhile', async (t) => {
+test('canary: the old generation still replaces and adds kids while it runs', async (t) => {
   const stage = new Stage()
   stage.reload('good', minute)
   stage.crash('old')
@@ -194,7 +194,7 @@ test('canary: is not the primary of a program that does not fork', async (t) => 
   t.match([...stage.state.kids.values()], [{ isPrimary: true, index: 0 }, { isPrimary: false }])
 })
 
-test('canary: a waiting reload ends it at once, also while its kid starts', async (t) => {
+test('canary: a queued reload aborts it immediately, even while its kid is starting', async (t) => {
   for (const startsSlowly of [false, true]) {
     const stage = new Stage()
     stage.startsSlowly = startsSlowly
@@ -204,7 +204,7 @@ test('canary: a waiting reload ends it at once, also while its kid starts', asyn
   }
 })
 
-test('canary: kept connections are moved from the release that is ahead', async (t) => {
+test('canary: keep-alive connections are moved away from the release that is ahead', async (t) => {
   const stage = new Stage({ pressure: true })
   stage.reload('good', minute)
   const { scene } = stage
@@ -229,14 +229,14 @@ test('canary: kept connections are moved from the release that is ahead', async 
 
 const onDemand = { startKids: 0, leastKids: 0, minSpare: 0, maxKids: 2, idleTimeout: 1_000 }
 
-test('canary: an empty on-demand pool starts an old kid to compare with', async (t) => {
+test('canary: an empty on-demand pool starts an old kid as the baseline', async (t) => {
   const stage = new Stage(onDemand)
   stage.request(1)
   stage.pass(5_000)
   t.same(stage.serving, [])
   stage.reload('500', minute)
   stage.pass(10_000)
-  t.same(stage.serving, ['1/0', '2/2'], 'it stays although it is idle')
+  t.same(stage.serving, ['1/0', '2/2'], 'the old kid stays although it is idle')
   t.equal(stage.state.counters.spawns, 3)
   stage.request(100)
   t.same(stage.results, ['canaryFailed'])

@@ -1,4 +1,4 @@
-/** Who gets what waits, as a table; run with the other tests. */
+/** Tests how waiting connections are assigned to kids. */
 
 import t from 'tap'
 import { newKid, type Order } from '../../src/core/kids/kid-record.js'
@@ -24,7 +24,7 @@ const order: Order = {
   excused: false,
 }
 
-/** A kid in a few letters: what it holds of its slots, and then by position how fresh it is (later is fresher). */
+/** A short description of a kid. In a list, later kids became idle more recently. */
 interface Cast {
   held?: number
   parked?: number
@@ -62,7 +62,7 @@ function stateWith(cast: readonly Cast[], changes: Partial<CoreSettings> = {}): 
   return state
 }
 
-/** The shares as `kid x count`. */
+/** The assignments, formatted as `KIDxCOUNT`. */
 function shares(state: State, waiting: number, least = 0, most = never): string {
   return shareOut(newStep(state, 0), listenerOf(state, 0), waiting, least, most)
     .map(({ kid, count }) => `${kid.number}x${count}`)
@@ -77,30 +77,78 @@ const roomy: Cast[] = [
 ]
 const one = (cast: Cast): Cast[] => [{}, {}, cast]
 const table: [string, Cast[], Partial<CoreSettings>, number, string][] = [
-  ['the one idle last takes a single connection when warm', three, {}, 1, '3x1'],
-  ['the one idle longest takes it when fair', three, { pick: 'fair' }, 1, '1x1'],
-  ['two connections go to the two idle last', three, {}, 2, '3x1 2x1'],
-  ['two go to the two idle longest when fair', three, { pick: 'fair' }, 2, '1x1 2x1'],
-  ['more than there are slots leaves the rest waiting', three, {}, 9, '3x1 2x1 1x1'],
-  ['the least loaded comes before the one idle last', roomy, {}, 1, '2x1'],
-  ['each idle kid gets one before any gets two', roomy, {}, 3, '2x1 3x1 1x1'],
-  ['what is over goes to the least loaded', roomy, {}, 4, '2x2 3x1 1x1'],
-  ['then level by level', roomy, {}, 6, '2x3 3x2 1x1'],
-  ['as far as slots go', roomy, {}, 99, '2x4 3x3 1x2'],
+  ['pick warm: a single connection goes to the most recently idle kid', three, {}, 1, '3x1'],
   [
-    'kids of unlike size are filled to the same level',
+    'pick fair: a single connection goes to the longest-idle kid',
+    three,
+    { pick: 'fair' },
+    1,
+    '1x1',
+  ],
+  ['pick warm: two connections go to the two most recently idle kids', three, {}, 2, '3x1 2x1'],
+  [
+    'pick fair: two connections go to the two longest-idle kids',
+    three,
+    { pick: 'fair' },
+    2,
+    '1x1 2x1',
+  ],
+  [
+    'assignment: connections beyond the free slots stay in the backlog',
+    three,
+    {},
+    9,
+    '3x1 2x1 1x1',
+  ],
+  ['assignment: the least loaded kid comes before the most recently idle one', roomy, {}, 1, '2x1'],
+  [
+    'assignment: every idle kid gets one connection before any gets two',
+    roomy,
+    {},
+    3,
+    '2x1 3x1 1x1',
+  ],
+  ['assignment: an extra connection goes to the least loaded kid', roomy, {}, 4, '2x2 3x1 1x1'],
+  ['assignment: further connections fill the kids level by level', roomy, {}, 6, '2x3 3x2 1x1'],
+  ['assignment: no kid gets more than its free slots', roomy, {}, 99, '2x4 3x3 1x2'],
+  [
+    'assignment: kids with different slot counts are filled to the same level',
     [{ slots: 2 }, { slots: 8 }],
     {},
     6,
     '2x4 1x2',
   ],
-  ['a suspect comes first among equals', [{ suspect: true }, {}, {}], {}, 1, '1x1'],
-  ['and when fair too', one({ suspect: true }), { pick: 'fair' }, 1, '3x1'],
-  ['but not before one that holds less', [{ slots: 2, held: 1, suspect: true }, {}], {}, 1, '2x1'],
-  ['who answered 0 in this step is left out', one({ empty: true }), {}, 3, '2x1 1x1'],
-  ['nobody when all answered 0', [{ empty: true }], {}, 1, ''],
-  ['nobody when nothing waits', three, {}, 0, ''],
-  ['nobody when nobody is idle', one({ state: 'busy' }).slice(2), {}, 1, ''],
+  [
+    'pick warm: a suspected kid comes first among equally loaded kids',
+    [{ suspect: true }, {}, {}],
+    {},
+    1,
+    '1x1',
+  ],
+  [
+    'pick fair: a suspected kid comes first among equally loaded kids',
+    one({ suspect: true }),
+    { pick: 'fair' },
+    1,
+    '3x1',
+  ],
+  [
+    'assignment: a suspected kid does not come before a less loaded one',
+    [{ slots: 2, held: 1, suspect: true }, {}],
+    {},
+    1,
+    '2x1',
+  ],
+  [
+    'assignment: a kid that answered 0 in this attempt is skipped',
+    one({ empty: true }),
+    {},
+    3,
+    '2x1 1x1',
+  ],
+  ['assignment: no kid is ordered if all have answered 0', [{ empty: true }], {}, 1, ''],
+  ['assignment: no kid is ordered if the backlog is empty', three, {}, 0, ''],
+  ['assignment: no kid is ordered if none is idle', one({ state: 'busy' }).slice(2), {}, 1, ''],
 ]
 for (const [sentence, cast, changes, waiting, expected] of table) {
   t.test(sentence, async (t) => {
@@ -109,47 +157,55 @@ for (const [sentence, cast, changes, waiting, expected] of table) {
 }
 
 t.test(
-  'among equals the one with fewer parked connections comes first, in steps of a fifth',
+  'assignment: among equals, fewer parked connections come first, in steps of 20%',
   async (t) => {
     const order = (...parked: number[]) => shares(stateWith(parked.map((n) => ({ parked: n }))), 9)
-    t.equal(order(0, 1, 2), '1x1 2x1 3x1', 'none before one, one before two')
+    t.equal(order(0, 1, 2), '1x1 2x1 3x1', '0 parked comes before 1, and 1 before 2')
     t.equal(order(3, 2, 1), '3x1 2x1 1x1')
-    t.equal(order(16, 17, 15), '3x1 2x1 1x1', '16 and 17 are alike: the warmest')
-    t.equal(order(128, 150, 127), '3x1 2x1 1x1', 'and so are 128 and 150')
+    t.equal(
+      order(16, 17, 15),
+      '3x1 2x1 1x1',
+      '16 and 17 are in the same bucket, so the warmer kid wins',
+    )
+    t.equal(order(128, 150, 127), '3x1 2x1 1x1', '128 and 150 are in the same bucket')
     t.equal(order(128, 153), '1x1 2x1')
     const long: Cast[] = [{ detached: 2 }, { parked: 99, detached: 1 }, { slots: 2, held: 1 }]
-    t.equal(shares(stateWith(long), 9), '2x1 1x1 3x1', 'long connections count before them')
+    t.equal(
+      shares(stateWith(long), 9),
+      '2x1 1x1 3x1',
+      'detached connections count before parked ones',
+    )
     const loaded: Cast[] = [{ slots: 2, held: 1 }, { parked: 99 }]
-    t.equal(shares(stateWith(loaded), 1), '2x1', 'what is in slots counts first')
+    t.equal(shares(stateWith(loaded), 1), '2x1', 'connections in slots count first')
     const suspect: Cast[] = [{ suspect: true, parked: 1 }, {}]
-    t.equal(shares(stateWith(suspect), 1), '2x1', 'and suspicion after it')
+    t.equal(shares(stateWith(suspect), 1), '2x1', 'suspicion counts after parked connections')
   },
 )
 
 for (const state of ['pending', 'ordered', 'late', 'busy', 'leaving', 'killed'] as const) {
-  t.test(`a kid that is ${state} is never chosen`, async (t) => {
+  t.test(`assignment: a kid that is ${state} is never chosen`, async (t) => {
     t.equal(shares(stateWith([{ state, slots: 9 }, {}]), 5), '2x1')
   })
 }
 
-t.test('late orders are made up for by more kids than connections wait', async (t) => {
+t.test('assignment: after late orders, more kids are ordered than connections wait', async (t) => {
   t.equal(shares(stateWith(three), 1, 2), '3x1 2x1')
-  t.equal(shares(stateWith(three), 1, 8), '3x1 2x1 1x1', 'as far as there are that many')
+  t.equal(shares(stateWith(three), 1, 8), '3x1 2x1 1x1', 'limited by the number of idle kids')
 })
 
-t.test('while a kid is late, nobody gets more than one', async (t) => {
+t.test('assignment: while an order is late, no kid gets more than one connection', async (t) => {
   const late: Cast = { state: 'late', slots: 8 }
   t.equal(shares(stateWith([late, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
 })
 
-t.test('no more kids are ordered than may be', async (t) => {
+t.test('assignment: no more kids are ordered than maxOrders allows', async (t) => {
   t.equal(shares(stateWith(three), 3, 0, 2), '3x1 2x1')
   t.equal(shares(stateWith(three), 3, 0, 1), '3x1')
   t.equal(shares(stateWith(three), 3, 0, 0), '')
 })
 
 t.test(
-  'who may not be ordered yet still counts: nobody gets two while another is idle',
+  'assignment: with maxOrders, no kid gets two connections while another is idle',
   async (t) => {
     const cast: Cast[] = [{ slots: 4 }, { slots: 4 }, { slots: 4 }, { slots: 4 }]
     t.equal(shares(stateWith(cast), 4, 0, 2), '4x1 3x1')
@@ -157,41 +213,38 @@ t.test(
   },
 )
 
-t.test(
-  'whoever is idle, the shares fit the slots, spread first and stay as level as can be',
-  async (t) => {
-    const kid = fc
-      .record({
-        slots: fc.integer({ min: 1, max: 6 }),
-        taken: fc.nat({ max: 5 }),
-        empty: fc.boolean(),
-      })
-      .map(({ slots, taken, empty }) => ({ slots, held: Math.min(taken, slots - 1), empty }))
-    const run = (cast: Cast[], waiting: number, pick: 'warm' | 'fair') => {
-      const state = stateWith(cast, { pick })
-      const given = shareOut(newStep(state, 0), listenerOf(state, 0), waiting, 0, never)
-      const able = [...state.kids.values()].filter(({ emptyAttempt }) => emptyAttempt[0] !== 0)
-      const room = able.reduce((sum, { slots, held }) => sum + slots - held, 0)
-      const sum = given.reduce((total, { count }) => total + count, 0)
-      const level = ({ kid, count }: (typeof given)[number]) => kid.held + count
-      const lowest = Math.min(never, ...given.filter((s) => level(s) < s.kid.slots).map(level))
-      return (
-        sum === Math.min(waiting, room) &&
-        given.length === Math.min(waiting, able.length) &&
-        given.every(({ kid, count }) => count >= 1 && kid.held + count <= kid.slots) &&
-        // Whoever got more than one stands no more than one above the lowest with room.
-        given.every((s) => s.count === 1 || level(s) <= lowest + 1)
-      )
-    }
-    fc.assert(
-      fc.property(
-        fc.array(kid, { maxLength: 6 }),
-        fc.nat({ max: 40 }),
-        fc.constantFrom('warm' as const, 'fair' as const),
-        run,
-      ),
-      { numRuns: 1_000 },
+t.test('assignment: for any pool, counts fit the slots, spread first and stay level', async (t) => {
+  const kid = fc
+    .record({
+      slots: fc.integer({ min: 1, max: 6 }),
+      taken: fc.nat({ max: 5 }),
+      empty: fc.boolean(),
+    })
+    .map(({ slots, taken, empty }) => ({ slots, held: Math.min(taken, slots - 1), empty }))
+  const run = (cast: Cast[], waiting: number, pick: 'warm' | 'fair') => {
+    const state = stateWith(cast, { pick })
+    const given = shareOut(newStep(state, 0), listenerOf(state, 0), waiting, 0, never)
+    const able = [...state.kids.values()].filter(({ emptyAttempt }) => emptyAttempt[0] !== 0)
+    const room = able.reduce((sum, { slots, held }) => sum + slots - held, 0)
+    const sum = given.reduce((total, { count }) => total + count, 0)
+    const level = ({ kid, count }: (typeof given)[number]) => kid.held + count
+    const lowest = Math.min(never, ...given.filter((s) => level(s) < s.kid.slots).map(level))
+    return (
+      sum === Math.min(waiting, room) &&
+      given.length === Math.min(waiting, able.length) &&
+      given.every(({ kid, count }) => count >= 1 && kid.held + count <= kid.slots) &&
+      // A kid that got several connections ends at most one level above the lowest kid with room.
+      given.every((s) => s.count === 1 || level(s) <= lowest + 1)
     )
-    t.pass()
-  },
-)
+  }
+  fc.assert(
+    fc.property(
+      fc.array(kid, { maxLength: 6 }),
+      fc.nat({ max: 40 }),
+      fc.constantFrom('warm' as const, 'fair' as const),
+      run,
+    ),
+    { numRuns: 1_000 },
+  )
+  t.pass()
+})

@@ -1,8 +1,11 @@
-/** A copy of the whole state; used to look at a step from both sides and to branch. Quick, since exploring takes many. */
+/**
+ * Copies the core's state, to compare it across a step or to branch. Handwritten for speed, because
+ * the explorer makes many copies.
+ */
 
 import type { State } from '../../src/core/scoreboard.js'
 
-/** A copy that shares nothing with the original but its settings. */
+/** A deep copy that shares only the settings with the original. */
 export function cloneState(state: State): State {
   const { canary } = state.generations
   const kids: State['kids'] = new Map()

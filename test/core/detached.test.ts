@@ -1,11 +1,14 @@
-/** Connections that live on without a slot: counted, asked about, never ended for want of other work; run with the other tests. */
+/**
+ * Tests detached connections: how they are counted and reported, and that they keep their kid from
+ * retiring.
+ */
 
 import t from 'tap'
 import { MAX_REPORTED } from '../../src/protocol/limits.js'
 import { testRules } from './rules.js'
 import { names, Scene } from './scene.js'
 
-/** A kid of one slot that has detached the one connection it had. */
+/** A one-slot kid that has detached its only connection. */
 function detached(changes: ConstructorParameters<typeof Scene>[0] = {}): Scene {
   const scene = Scene.ready({ startKids: 1, maxKids: 1, ...changes })
   scene.rush()
@@ -22,15 +25,15 @@ for (const [line, detail] of [
   ['detached 1 chat', 'sent detached without a report request'],
   ['reported 1', 'sent reported without a report request'],
 ] as const) {
-  t.test(`${line} breaks the protocol`, async (t) => {
+  t.test(`detached connections: the line "${line}" is a protocol violation`, async (t) => {
     const scene = detached()
     t.match(scene.says(1, line), [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
 }
 
-t.test('a kid that can name its clients is asked while it has any', async (t) => {
+t.test('report: a kid that supports `clients` is asked only while it has clients', async (t) => {
   const scene = Scene.ready({ startKids: 1, maxKids: 1 }, ' clients')
-  t.strictSame(names(scene.feed({ type: 'ask', kid: 1 })), [], 'it has none')
+  t.strictSame(names(scene.feed({ type: 'ask', kid: 1 })), [], 'no report without clients')
   scene.rush()
   scene.answers(1, 1)
   t.strictSame(names(scene.feed({ type: 'ask', kid: 1 })), ['report'])
@@ -41,10 +44,14 @@ t.test('a kid that can name its clients is asked while it has any', async (t) =>
   const plain = Scene.ready({ startKids: 1, maxKids: 1 })
   plain.rush()
   plain.answers(1, 1)
-  t.strictSame(names(plain.feed({ type: 'ask', kid: 1 })), [], 'a kid that does not know the word')
+  t.strictSame(
+    names(plain.feed({ type: 'ask', kid: 1 })),
+    [],
+    'no report from a kid without the capability',
+  )
 })
 
-t.test('a report that never ends is ended', async (t) => {
+t.test('report: a kid that lists more than MAX_REPORTED connections is killed', async (t) => {
   const scene = detached()
   scene.feed({ type: 'ask', kid: 1 })
   for (let i = 0; i < MAX_REPORTED; i++) t.same(scene.says(1, `detached ${i} x`).length, 1)
@@ -52,36 +59,36 @@ t.test('a report that never ends is ended', async (t) => {
 })
 
 testRules({
-  'its slot is free at once, and it is still held': [
+  'detach: frees the slot immediately, but the connection still counts as held': [
     { startKids: 1, maxKids: 1 },
     `
       1 serves; 1 says detach 1 1; kids: idle; count accepted done detached: 1, 0, 1; 1 takes;
       1 says ended 1: done 1 1; count accepted done lost: 2, 1, 0`,
   ],
-  'those of a kid that dies are lost': [
+  'detach: the detached connections of a dead kid count as lost': [
     { startKids: 1, maxKids: 1 },
     `
       1 serves; 1 says detach 1 1; 1 dies: lost 1 and 0 of 1, gone 1;
       count accepted done lost: 1, 0, 1`,
   ],
-  'a kid is asked what they do, once at a time, and only when it has some': [
+  'report: is requested one at a time, and only from a kid with detached connections': [
     { startKids: 1, maxKids: 1 },
     `
       1 serves; 1 says detach 1 1; 1 ask: report 1; 1 ask;
       1 says detached 7 talks with ann: detached 1; 1 says reported 1: reported 1 1;
       1 says ended 1: done 1 1; 1 ask; 99 ask (a kid that is gone)`,
   ],
-  'a surplus kid that has some is let be until it has none': [
+  'detach: a surplus kid is not retired while it has detached connections': [
     { startKids: 1, maxKids: 4, leastKids: 0, maxSpare: 0, minSpare: 0, idleTimeout: 100 },
     `
       1 serves; 1 says detach 1 1; pass 5000; 1 says ended 1: done 1 1;
       pass 5000: leaving 1 retire, leave 1`,
   ],
-  'of two surplus kids the one without any goes': [
+  'detach: of two surplus kids, the one without detached connections retires': [
     { startKids: 3, maxKids: 4, leastKids: 0, minSpare: 1, maxSpare: 2 },
     '3 takes; 3 says detach 1 1; pass 21000: watch, leaving 2 retire, leave 2',
   ],
-  'a kid that is leaving stays until they have ended, or its time is up': [
+  'detach: a draining kid stays until its detached connections end or its timeout expires': [
     { startKids: 1, maxKids: 1 },
     `
       1 serves; 1 says detach 1 1; stop: unwatch; turn: leave 1, closeListener;

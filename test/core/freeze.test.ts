@@ -1,4 +1,4 @@
-/** A pool whose code on disk was rejected keeps the kids that it has. */
+/** Tests that a pool keeps its current kids after the code on disk was rejected. */
 
 import t from 'tap'
 import type { Effect } from '../../src/core/events.js'
@@ -14,7 +14,7 @@ function frozen(changes: Partial<CoreSettings> = {}): Scene {
 const poolChanges = (effects: readonly Effect[]) =>
   names(effects).filter((name) => name === 'spawn' || name === 'leave')
 
-/** Serves connections one after another, as long as a kid takes them. */
+/** Serves connections sequentially, as long as a kid accepts them. */
 function serve(scene: Scene, count: number): Effect[] {
   return Array.from({ length: count }).flatMap(() => {
     const effects = scene.rush()
@@ -44,7 +44,7 @@ for (const [cause, settings, act] of causes) {
   })
 }
 
-t.test('freeze: a kid near maxConnections serves on beyond the limit', async (t) => {
+t.test('freeze: a kid near maxConnections keeps serving beyond the limit', async (t) => {
   const scene = Scene.ready({ startKids: 1, maxConnections: 10 })
   serve(scene, 9)
   scene.reaped(2)
@@ -53,13 +53,13 @@ t.test('freeze: a kid near maxConnections serves on beyond the limit', async (t)
   t.equal(scene.kid(1).taken, 14)
 })
 
-t.test('freeze: with maxConnections 1 no kid serves a second connection', async (t) => {
+t.test('freeze: with maxConnections 1, no kid serves a second connection', async (t) => {
   const scene = frozen({ maxConnections: 1 })
   serve(scene, 2)
   t.same(scene.those('leaving'), [1, 2])
 })
 
-t.test('freeze: it ends with the last kid, and the whole pool starts again', async (t) => {
+t.test('freeze: ends when the last kid dies, and the whole pool starts again', async (t) => {
   const scene = frozen()
   scene.reaped(1)
   scene.reaped(2)
@@ -69,7 +69,7 @@ t.test('freeze: it ends with the last kid, and the whole pool starts again', asy
   t.same(scene.those('pending'), [4])
 })
 
-t.test('freeze: a reload replaces the frozen kids, and its own kids are recycled', async (t) => {
+t.test('freeze: a reload replaces the frozen kids, and the new kids can be recycled', async (t) => {
   const scene = frozen({ startKids: 1 })
   scene.feed({ type: 'reload', settings: scene.state.settings })
   scene.turn()

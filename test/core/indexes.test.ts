@@ -1,4 +1,4 @@
-/** The index of a kid: who has which, and that somebody has index 0; run with the other tests. */
+/** Tests how kid indexes are assigned, and that a pool always has a kid with index 0. */
 
 import t from 'tap'
 import { lowestFreeIndex, stays } from '../../src/core/kids/indexes.js'
@@ -19,7 +19,7 @@ function turns(scene: Scene): void {
   while (scene.turn().some(({ type }) => type === 'again'));
 }
 
-/** All kids that are pending come up, and all that are to go, go; for as long as there are any. */
+/** Advances time, bringing all pending kids up and reaping all exiting ones. */
 function settled(scene: Scene): void {
   for (let i = 0; i < 30; i++) {
     turns(scene)
@@ -29,12 +29,12 @@ function settled(scene: Scene): void {
   }
 }
 
-/** `number: index` of the kids there are. */
+/** Maps each kid's number to its index. */
 function indexes(scene: Scene): Record<number, number> {
   return Object.fromEntries([...scene.state.kids.values()].map((kid) => [kid.number, kid.index]))
 }
 
-t.test('the lowest index is given that nobody has who stays', async (t) => {
+t.test('index: a new kid gets the lowest one that no pool member has', async (t) => {
   const kids = (...list: [index: number, changes?: object][]) =>
     list.map(([index, changes]) => ({
       ...newKid(index + 1, index, 1, settingsWith(), 0),
@@ -58,18 +58,18 @@ t.test('the lowest index is given that nobody has who stays', async (t) => {
   }
 })
 
-t.test('the first kids have the indexes from 0 on', async (t) => {
+t.test('index: the initial kids are numbered from 0', async (t) => {
   t.strictSame(indexes(fixed(3)), { 1: 0, 2: 1, 3: 2 })
 })
 
-t.test('a kid that is gone leaves its index to the one that comes for it', async (t) => {
+t.test('index: the replacement of a dead kid gets the same one', async (t) => {
   const scene = fixed(3)
   scene.reaped(2)
   turns(scene)
   t.strictSame(indexes(scene), { 1: 0, 3: 2, 4: 1 })
 })
 
-t.test('at a reload the new kids have the indexes of the old', async (t) => {
+t.test('index: after a reload, the new kids have the same ones as the old', async (t) => {
   const scene = fixed(3)
   scene.feed({ type: 'reload', settings: { ...scene.state.settings, reloadStep: 3 } })
   turns(scene)
@@ -78,7 +78,7 @@ t.test('at a reload the new kids have the indexes of the old', async (t) => {
   t.strictSame(indexes(scene), { 4: 0, 5: 1, 6: 2 })
 })
 
-t.test('after a reload that has failed the old kids have theirs again, each another', async (t) => {
+t.test('index: after a failed reload, the old kids keep theirs, without duplicates', async (t) => {
   const scene = fixed(3)
   scene.feed({ type: 'reload', settings: { ...scene.state.settings, reloadStep: 3 } })
   turns(scene)
@@ -92,7 +92,7 @@ t.test('after a reload that has failed the old kids have theirs again, each anot
 })
 
 t.test(
-  'a kid that is recycled leaves its index to its successor while it still serves',
+  'index: a recycled kid shares it with its successor while it is still serving',
   async (t) => {
     const scene = fixed(2)
     scene.feed({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
@@ -103,28 +103,25 @@ t.test(
   },
 )
 
-t.test('a pool that shrinks keeps the kid of index 0', async (t) => {
+t.test('index 0: its kid is not retired when the pool shrinks', async (t) => {
   const scene = elastic({ startKids: 8, maxSpare: 1 })
   settled(scene)
   t.strictSame(indexes(scene), { 1: 0 })
 })
 
-t.test(
-  'when the kid of index 0 dies another is spawned, also where spares are enough',
-  async (t) => {
-    const scene = elastic({ startKids: 3 })
-    settled(scene)
-    scene.reaped(2)
-    settled(scene)
-    t.strictSame(indexes(scene), { 1: 0, 3: 2 }, 'not so with another index')
-    scene.reaped(1)
-    turns(scene)
-    t.strictSame(indexes(scene), { 3: 2, 4: 0 })
-  },
-)
+t.test('index 0: its kid is replaced after a death, even if there are enough spares', async (t) => {
+  const scene = elastic({ startKids: 3 })
+  settled(scene)
+  scene.reaped(2)
+  settled(scene)
+  t.strictSame(indexes(scene), { 1: 0, 3: 2 }, 'a kid with another index is not replaced')
+  scene.reaped(1)
+  turns(scene)
+  t.strictSame(indexes(scene), { 3: 2, 4: 0 })
+})
 
 t.test(
-  'a kid of index 0 that is recycled has a successor, also where spares are enough',
+  'index 0: its kid gets a successor when recycled, even if there are enough spares',
   async (t) => {
     const scene = elastic({ startKids: 3 })
     settled(scene)
@@ -135,7 +132,7 @@ t.test(
 )
 
 t.test(
-  'after a reload that has failed nobody is spawned for an index 0 that an old kid has',
+  'index 0: no kid is spawned for it after a failed reload if an old kid has it',
   async (t) => {
     const scene = elastic({ startKids: 3 })
     settled(scene)
@@ -147,7 +144,7 @@ t.test(
   },
 )
 
-t.test('a pool that is made smaller as its kid of index 0 dies still has one', async (t) => {
+t.test('index 0: is restored if its kid dies while the pool is being shrunk', async (t) => {
   const scene = fixed(3)
   scene.feed({ type: 'resize', by: -1 })
   scene.reaped(1)
@@ -155,7 +152,7 @@ t.test('a pool that is made smaller as its kid of index 0 dies still has one', a
   t.strictSame(indexes(scene), { 3: 2, 4: 0 })
 })
 
-t.test('on demand nobody is kept, and nobody spawned, for the sake of an index', async (t) => {
+t.test('index 0: an on-demand pool neither keeps nor spawns a kid for it', async (t) => {
   const scene = Scene.ready({
     ...{ leastKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 5_000 },
     startKids: 2,

@@ -1,4 +1,6 @@
-/** What must hold of the state always, and of every step; each returns sentences, none when all is well. */
+/**
+ * The invariants of the core's state and of every step. Each check returns a list of violations.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { takeCensus } from '../../src/core/census.js'
@@ -13,10 +15,10 @@ import { keepingFaults } from './keeping-faults.js'
 import { isLawful } from './lawful.js'
 
 const never = Number.POSITIVE_INFINITY
-/** Made only when needed: an exploration checks a million times. */
+/** A lazily built message, because an exploration runs a million checks. */
 type Sentence = () => string
 
-/** What is wrong with a state. */
+/** The invariants that a state violates. */
 export function stateFaults(state: State): string[] {
   const faults: string[] = []
   const expect = (holds: boolean, sentence: Sentence) => {
@@ -29,43 +31,40 @@ export function stateFaults(state: State): string[] {
   for (const [number, kid] of state.kids) {
     if (stays(kid)) indexes.add(kid.index)
     held += kid.held + kid.parked + kid.detached
-    expect(kid.number === number, () => `kid ${number} is entered under its own number`)
+    expect(kid.number === number, () => `kid ${number} is stored under its own number`)
     for (const sentence of kidFaults(kid)) faults.push(`kid ${number} ${sentence}`)
   }
-  expect(indexes.size === permanentKids(state), () => 'no two kids that stay have one index')
+  expect(indexes.size === permanentKids(state), () => 'no two pool members share an index')
   const { accepted, done, cut, skipped, lost, lostIdle } = counters
   expect(
     accepted === done + cut + skipped + held + lost,
     () => 'accepted = done + cut + skipped + held + lost',
   )
-  expect(lostIdle <= lost, () => 'who was lost while parked was lost')
+  expect(lostIdle <= lost, () => 'lostIdle is a part of lost')
   expect(
     counters.spawns - counters.deaths === state.kids.size,
-    () => 'spawned - dead = in the table',
+    () => 'spawns - deaths = number of kids',
   )
   const closed = state.phase === 'leaving' || state.phase === 'stopped'
   listeners.forEach((listener, number) => {
     const out = orders[number]?.out ?? never
-    expect(out <= settings.maxOrders, () => `listener ${number} has no more than maxOrders out`)
-    expect(!(listener.watched && out > 0), () => `watched ${number} waits for no order`)
+    expect(out <= settings.maxOrders, () => `listener ${number} has at most maxOrders open orders`)
+    expect(!(listener.watched && out > 0), () => `watched listener ${number} has no open order`)
     expect(
       !listener.watched || state.phase === 'running',
       () => `${number} is watched only when running`,
     )
     expect(
-      // Programs may close theirs before.
+      // A program may close its listener earlier.
       listener.open === !closed || (!listener.open && settings.programsListen),
-      () => `listener ${number} is open until kids are told to leave`,
+      () => `listener ${number} is open until the kids are drained`,
     )
   })
-  expect(
-    state.phase !== 'stopped' || state.kids.size === 0,
-    () => 'stopped means that nobody is left',
-  )
+  expect(state.phase !== 'stopped' || state.kids.size === 0, () => 'a stopped server has no kids')
   return faults
 }
 
-/** What is wrong with the record of one kid. */
+/** The invariants that a kid's record violates. */
 export function kidFaults(kid: Kid): string[] {
   const faults: string[] = []
   const expect = (holds: boolean, sentence: Sentence) => {
@@ -78,7 +77,7 @@ export function kidFaults(kid: Kid): string[] {
     holds.every(({ count }) => count > 0),
     () => 'has no empty hold',
   )
-  // Not for what it is ordered as well: connections that were parked may be resumed meanwhile.
+  // The open order is not included, because parked connections may resume while it is in transit.
   expect(stretches || kid.held <= slots, () => 'has slots for what it holds')
   expect(kid.waiting <= kid.parked, () => 'has requests waiting of parked connections only')
   expect(
@@ -100,12 +99,12 @@ export function kidFaults(kid: Kid): string[] {
   return faults
 }
 
-/** Kids that are there to stay: neither leaving nor about to be replaced. */
+/** The number of pool members: kids that are neither exiting nor marked for replacement. */
 export function permanentKids(state: State): number {
   return [...state.kids.values()].filter(stays).length
 }
 
-/** The earliest real deadline, computed once more. */
+/** The earliest deadline, computed independently of the core. */
 function firstDue(state: State, now: number): number {
   const { settings } = state
   const dues: number[] = []
@@ -121,7 +120,7 @@ function firstDue(state: State, now: number): number {
   }
   const ahead = (at: number) => dues.push(at > now ? at : never)
   for (const listener of state.listeners) {
-    // Nobody accepts while the server is parked.
+    // No kid accepts while the server is parked.
     if (!listener.open || state.phase === 'parked') continue
     ahead(listener.restUntil)
     ahead(listener.retryAt)
@@ -135,7 +134,7 @@ function firstDue(state: State, now: number): number {
   return Math.min(never, ...dues)
 }
 
-/** What is wrong with a step that led from `before` to `after`. */
+/** The invariants that a step from `before` to `after` violates. */
 export function stepFaults(
   before: State,
   event: Event,
@@ -151,7 +150,7 @@ export function stepFaults(
   const spawns = event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
   expect(spawns <= (event.type === 'turn' ? 1 : 0), () => 'at most one spawn, and in a turn')
   expect(spawns === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
-  // Made smaller, it may be too large for a while; it never grows beyond.
+  // A pool that was shrunk may be too large for a while, but it never grows beyond maxKids.
   const isCanarySpawned = effects.some(
     (effect) => effect.type === 'spawn' && after.kids.get(effect.kid)?.isCanary,
   )
@@ -198,7 +197,7 @@ export function stepFaults(
       const was = doing(before, effect.kid)
       const kid = after.kids.get(effect.kid)
       const stretches = kid?.stretches === true && was === 'busy'
-      // All clients go to kids that were ready, in this very turn.
+      // A switchover brings ready kids up and orders them in the same turn.
       const isSwitched = (before.kids.get(effect.kid)?.readySlots ?? 0) > 0 && was === 'pending'
       expect(
         was === 'idle' || isSwitched || stretches || (standing && was === 'busy'),
@@ -231,18 +230,18 @@ export function stepFaults(
   return faults
 }
 
-/** What is wrong if two releases must not serve at the same time. */
+/** Checks that two releases never serve at the same time (`reloadStep: 'all'`). */
 function switchFaults(effects: readonly Effect[], after: State): string[] {
   const { reload, current } = after.generations
   const ordered = effects.flatMap((effect) => (effect.type === 'order' ? [effect.kid] : []))
   const generations = ordered.map((kid) => after.kids.get(kid)?.generation ?? current)
   const isMixed = new Set(generations).size > 1
-  // Without old kids that live, nobody is left who could serve the old release.
+  // With no old kid alive, the old release cannot be served anyway.
   const isEarly = reload?.up === false && generations.includes(current)
   return isMixed || isEarly ? ['clients go to one release'] : []
 }
 
-/** What is wrong if no kid may have a successor beside it. */
+/** Checks that no kid runs at the same time as its successor (`reloadStep: 0`). */
 function placeFaults(
   before: State,
   event: Event,
@@ -257,7 +256,7 @@ function placeFaults(
   }
   const leaves = effects.filter(({ type }) => type === 'leaving').length
   const wasLeaving = [...before.kids.values()].some(isGoing)
-  // Others may have kids too many, which nobody succeeds.
+  // Other pools may drain surplus kids, which get no successor.
   const isFixed = after.settings.leastKids >= Math.max(permanentKids(before), permanentKids(after))
   if (isFixed && event.type === 'turn' && leaves > (wasLeaving ? 0 : 1)) {
     faults.push('kids are replaced one at a time')
@@ -270,7 +269,7 @@ function doing({ kids }: State, number: number): KidState | undefined {
   return kid && stateOf(kid)
 }
 
-/** What is wrong with a standing order that was given in a turn. */
+/** Checks a standing order that was given in a turn. */
 function standingFaults(
   { phase, settings, kids }: State,
   number: number,
@@ -328,7 +327,8 @@ function turnFaults(
     }
     const watched = effects.some((effect) => effect.type === 'watch' && effect.listener === number)
     if (watched && depth !== 0) faults.push(`listener ${number} is watched and not dry`)
-    // No starvation: what waits is ordered when somebody can take it and nothing rests.
+    // No starvation: waiting connections are ordered if a kid is idle and the listener is not
+    // backing off.
     const waits = Math.min(depth, listener.toServe) > 0
     const asked = was !== undefined && wantsDepth(before, number, now) && now >= was.restUntil
     const rests = listener.retryAt > now && listener.retryAt !== never
@@ -347,7 +347,9 @@ function turnFaults(
   return faults
 }
 
-/** A wrong line changes nothing but that its kid is killed; what a killed kid says changes nothing at all. */
+/**
+ * Checks that an invalid status only kills its kid, and that a killed kid's status changes nothing.
+ */
 function statusFaults(
   before: State,
   { kid: number, status }: Extract<Event, { type: 'status' }>,
@@ -357,7 +359,7 @@ function statusFaults(
   const kid = before.kids.get(number)
   if (kid === undefined) return [`kid ${number} is not in the table`]
   const expected = cloneState(before)
-  // Time passes whatever is said, and the parent's own sleep is seen at any step.
+  // Every step advances the clock and may detect a suspension, whatever the status is.
   noteSleep(expected, after.lastStep)
   expected.lastStep = after.lastStep
   if (kid.stage === 'killed') {

@@ -1,19 +1,21 @@
-/** What must hold of every step for the connections that are parked in kids; asked with the other invariants. */
+/** The invariants of every step for parked connections. Checked together with invariants.ts. */
 
 import type { Effect, Event } from '../../src/core/events.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import { isBlocked, isIdle } from '../../src/core/kids/kid-states.js'
 import type { State } from '../../src/core/scoreboard.js'
 
-/** Milliseconds: how long there must have been room elsewhere, and between two words of it to one kid. */
+/**
+ * How long another kid must have had a free slot, and the minimum time between two `room` notices.
+ */
 const roomAfter = 5
-/** A kid that has said nothing gets no more notices than this. */
+/** The maximum number of notices to a silent kid. */
 const mostUnheard = 100
 const roomGap = 100
-/** How long kids keep idle connections in a stop. */
+/** How long kids keep idle connections during a stop. */
 const stopGrace = 1_000
 
-/** What is wrong with what kids are told of their parked connections, or are not told. */
+/** Checks that `room` and `unpark` are sent when they are due, and not otherwise. */
 export function keepingFaults(
   before: State,
   event: Event,
@@ -46,7 +48,7 @@ export function keepingFaults(
     const due = mayHear ? Math.max(since + roomAfter, last + roomGap) : Number.POSITIVE_INFINITY
     const isTold = room.has(kid.number)
     if (isTold && due > now) faults.push(`kid ${kid.number} is told of room elsewhere`)
-    // Another that is found to have had room for long is noticed when the next look is due.
+    // A kid that has had room for a long time is only noticed at the next scheduled turn.
     if (!isTold && due + roomAfter <= now) {
       faults.push(`kid ${kid.number} is not told of room elsewhere`)
     }
@@ -65,13 +67,16 @@ export function keepingFaults(
   return faults
 }
 
-/** Whether idle connections end soon: nobody will serve their next requests, or a successor waits for the end of the kid. */
+/**
+ * Whether idle connections are closed early, because the server stops or a successor waits for the
+ * exit.
+ */
 function isGraceShort({ phase, ending, settings }: State): boolean {
   const stops = phase === 'leaving' && !ending.handedOver
   return (stops || settings.reloadStep === 0) && !settings.graceGiven
 }
 
-/** Whether it is on its way out, and all it still has is parked connections that nobody asks anything of. */
+/** Whether a kid is draining, and has nothing left but idle parked connections. */
 function onlyParks({ stage, held, parked, waiting, detached, order }: Kid): boolean {
   const works = held + waiting + detached > 0 || order !== undefined
   return stage === 'leaving' && parked > 0 && !works

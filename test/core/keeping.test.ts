@@ -1,4 +1,7 @@
-/** What the parent does for connections that are parked: room elsewhere, the grace of leaving kids, the pool and overload; run with the other tests. */
+/**
+ * Tests the parent's keep-alive policy: `room` notices, the drain grace period, pool growth and
+ * overload.
+ */
 
 import t from 'tap'
 import { testRules } from './rules.js'
@@ -8,7 +11,7 @@ type Effects = ReturnType<Scene['turn']>
 
 const told = (effects: Effects) => ofType(effects, 'room').map(({ kid }) => kid)
 
-/** A kid takes one connection more and parks it; the number of its order. */
+/** Has a kid accept one more connection and park it. Returns the order number. */
 function park(scene: Scene, kid: number): number {
   scene.rush()
   const { order } = scene.kid(kid)
@@ -19,12 +22,14 @@ function park(scene: Scene, kid: number): number {
   return order.seq
 }
 
-/** So many kids of one slot; the last has filled its slot from two parked connections, the others are idle. */
+/**
+ * One-slot kids, of which the last has two connections, one of them resumed. The others are idle.
+ */
 function fullBesideIdle(startKids = 2, changes = {}): Scene {
   const scene = Scene.ready({ startKids, maxKids: startKids, ...changes })
   const kid = startKids
   park(scene, kid)
-  // Chosen by the number of what they have parked, so the second is put there by hand.
+  // Add the second connection by hand, because the core would choose a kid with fewer parked ones.
   const other = scene.kid(kid)
   other.parked++
   scene.counters.accepted++
@@ -34,13 +39,16 @@ function fullBesideIdle(startKids = 2, changes = {}): Scene {
   return scene
 }
 
-t.test('a full kid hears of room elsewhere after 5 ms, not before', async (t) => {
-  const scene = fullBesideIdle()
-  t.strictSame(told(scene.pass(4)), [])
-  t.strictSame(told(scene.pass(1)), [2])
-})
+t.test(
+  'room: is sent to a full kid after another has been idle for 5 ms, not before',
+  async (t) => {
+    const scene = fullBesideIdle()
+    t.strictSame(told(scene.pass(4)), [])
+    t.strictSame(told(scene.pass(1)), [2])
+  },
+)
 
-t.test('again after 100 ms, for as long as it is so', async (t) => {
+t.test('room: is repeated every 100 ms while the imbalance lasts', async (t) => {
   const scene = fullBesideIdle()
   t.strictSame(told(scene.pass(5)), [2])
   t.strictSame(told(scene.pass(99)), [])
@@ -48,14 +56,14 @@ t.test('again after 100 ms, for as long as it is so', async (t) => {
   t.strictSame(told(scene.pass(1_000)), new Array(10).fill(2))
 })
 
-t.test('a kid that says nothing, and may be blocked, is told so a hundred times', async (t) => {
+t.test('room: a silent kid gets at most 100 notices', async (t) => {
   const scene = fullBesideIdle()
-  t.equal(told(scene.pass(600_000)).length, 100, 'more would fill its pipe')
+  t.equal(told(scene.pass(600_000)).length, 100, 'more notices would fill its pipe')
   scene.says(2, 'label 1 at work')
-  t.strictSame(told(scene.turn()), [2], 'when it has said anything it is told again')
+  t.strictSame(told(scene.turn()), [2], 'any status line resets the limit')
 })
 
-t.test('also when it was idle for a moment in between, at once after these 100 ms', async (t) => {
+t.test('room: is repeated after 100 ms even if the kid was briefly idle in between', async (t) => {
   const scene = fullBesideIdle()
   scene.pass(5)
   for (let i = 1; i <= 9; i++) {
@@ -68,7 +76,7 @@ t.test('also when it was idle for a moment in between, at once after these 100 m
   t.strictSame(told(scene.pass(1)), [2])
 })
 
-t.test('not while the other has been idle for less', async (t) => {
+t.test('room: is not sent while the other kid has been idle for less than 5 ms', async (t) => {
   const scene = fullBesideIdle()
   for (let i = 1; i <= 9; i++) {
     scene.rush()
@@ -81,18 +89,18 @@ t.test('not while the other has been idle for less', async (t) => {
   t.strictSame(told(scene.pass(1)), [2])
 })
 
-t.test('never while nobody is idle', async (t) => {
+t.test('room: is not sent while no kid is idle', async (t) => {
   const scene = fullBesideIdle()
   scene.rush()
   scene.answers(1, 1)
   t.strictSame(told(scene.pass(10_000)), [])
-  t.equal(scene.state.due, Number.POSITIVE_INFINITY, 'and wants no turn for it')
+  t.equal(scene.state.due, Number.POSITIVE_INFINITY, 'no wakeup is scheduled for it')
   scene.finishes(1)
   scene.turn()
   t.strictSame(told(scene.pass(5)), [2])
 })
 
-t.test('nor while the only one that is idle is about to be replaced', async (t) => {
+t.test('room: is not sent if the only idle kid is marked for replacement', async (t) => {
   const scene = fullBesideIdle()
   scene.feed({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
   scene.turn()
@@ -101,14 +109,14 @@ t.test('nor while the only one that is idle is about to be replaced', async (t) 
   t.strictSame(told(scene.pass(50)), [])
 })
 
-t.test('nor to a kid that has parked nothing', async (t) => {
+t.test('room: is not sent to a kid without parked connections', async (t) => {
   const scene = fullBesideIdle()
   scene.says(2, 'done 0 1')
   t.strictSame(told(scene.pass(1_000)), [])
 })
 
 t.test(
-  'a kid that says that requests wait hears at once, if there has been room for 5 ms',
+  'room: is sent immediately on `waiting` if another kid has been idle for 5 ms',
   async (t) => {
     const scene = fullBesideIdle()
     t.strictSame(told(scene.turn()), [])
@@ -117,35 +125,32 @@ t.test(
   },
 )
 
-t.test('nor once a stop is on', async (t) => {
+t.test('room: is not sent during a stop', async (t) => {
   const scene = fullBesideIdle()
   scene.stop()
   t.strictSame(told(scene.pass(1_000)), [])
 })
 
-t.test(
-  'a kid that fills up while another was told not long ago hears in its own time',
-  async (t) => {
-    const scene = Scene.ready({ startKids: 3, maxKids: 3, pick: 'fair' })
-    for (const kid of [1, 2]) {
-      park(scene, kid)
-      scene.kid(kid).parked++
-      scene.counters.accepted++
-    }
-    scene.pass(1_000)
-    scene.says(1, 'resume 1 1')
-    scene.turn()
-    t.strictSame(told(scene.pass(5)), [1])
-    scene.pass(10)
-    scene.says(2, 'resume 2 1')
-    scene.turn()
-    t.strictSame(told(scene.pass(4)), [])
-    t.strictSame(told(scene.pass(1)), [2])
-    t.strictSame(told(scene.pass(85)), [1], 'and the first in its own')
-  },
-)
+t.test('room: each full kid has its own schedule of notices', async (t) => {
+  const scene = Scene.ready({ startKids: 3, maxKids: 3, pick: 'fair' })
+  for (const kid of [1, 2]) {
+    park(scene, kid)
+    scene.kid(kid).parked++
+    scene.counters.accepted++
+  }
+  scene.pass(1_000)
+  scene.says(1, 'resume 1 1')
+  scene.turn()
+  t.strictSame(told(scene.pass(5)), [1])
+  scene.pass(10)
+  scene.says(2, 'resume 2 1')
+  scene.turn()
+  t.strictSame(told(scene.pass(4)), [])
+  t.strictSame(told(scene.pass(1)), [2])
+  t.strictSame(told(scene.pass(85)), [1], 'the first kid keeps its own schedule')
+})
 
-/** Kids of one slot, each of which keeps one connection, are all told to leave; the number of each. */
+/** One-slot kids that are all draining, each with one parked connection. */
 function leavingWithParked(count: number, maxKids: number): Scene {
   const scene = Scene.ready({ startKids: count, maxKids: count, pick: 'fair' })
   for (let kid = 1; kid <= count; kid++) park(scene, kid)
@@ -156,27 +161,33 @@ function leavingWithParked(count: number, maxKids: number): Scene {
 
 const unparked = (effects: Effects) => ofType(effects, 'unpark').map(({ kid }) => kid)
 
-t.test('as many leaving kids may keep connections as the pool has', async (t) => {
+t.test('drain grace: up to maxKids draining kids may keep parked connections', async (t) => {
   t.strictSame(unparked(leavingWithParked(3, 3).pass(1_000)), [])
 })
 
-t.test('beyond that the oldest are told to end theirs, once', async (t) => {
-  const scene = leavingWithParked(5, 2)
-  t.strictSame(unparked(scene.turn()), [1, 2, 3])
-  t.strictSame(unparked(scene.pass(1_000)), [])
-})
+t.test(
+  'drain grace: beyond maxKids, the oldest draining kids are sent `unpark` once',
+  async (t) => {
+    const scene = leavingWithParked(5, 2)
+    t.strictSame(unparked(scene.turn()), [1, 2, 3])
+    t.strictSame(unparked(scene.pass(1_000)), [])
+  },
+)
 
-t.test('who is still at work does not count, and counts when it is done', async (t) => {
-  const scene = leavingWithParked(3, 2)
-  scene.says(1, 'waiting 1')
-  t.strictSame(unparked(scene.turn()), [], 'a request waits in it')
-  scene.says(1, 'resume 1 1')
-  t.strictSame(unparked(scene.turn()), [], 'and is at work')
-  scene.says(1, 'park 1 1')
-  t.strictSame(unparked(scene.turn()), [1])
-})
+t.test(
+  'drain grace: a draining kid counts toward the limit only once it has no work',
+  async (t) => {
+    const scene = leavingWithParked(3, 2)
+    scene.says(1, 'waiting 1')
+    t.strictSame(unparked(scene.turn()), [], 'a request is waiting in the kid')
+    scene.says(1, 'resume 1 1')
+    t.strictSame(unparked(scene.turn()), [], 'the request is being served')
+    scene.says(1, 'park 1 1')
+    t.strictSame(unparked(scene.turn()), [1])
+  },
+)
 
-/** One kid of one slot that is full, with so many requests waiting in it. */
+/** One full one-slot kid, with `waiting` requests queued in it. */
 function crowded(waiting: number, changes = {}): Scene {
   const scene = Scene.ready({ startKids: 1, maxKids: 1, ...changes })
   for (let i = 0; i < waiting + 1; i++) park(scene, 1)
@@ -185,41 +196,47 @@ function crowded(waiting: number, changes = {}): Scene {
   return scene
 }
 
-t.test('with abrupt overload nobody in the queue is shed for them', async (t) => {
-  const scene = crowded(5, { overload: 'abrupt' })
-  t.strictSame(names(scene.turn()), ['overloadBegan'])
-  t.strictSame(ofType(scene.rush(1), 'turnAway'), [{ type: 'turnAway', listener: 0, count: 1 }])
-})
+t.test(
+  'waiting requests: abrupt overload sheds no extra connections because of them',
+  async (t) => {
+    const scene = crowded(5, { overload: 'abrupt' })
+    t.strictSame(names(scene.turn()), ['overloadBegan'])
+    t.strictSame(ofType(scene.rush(1), 'turnAway'), [{ type: 'turnAway', listener: 0, count: 1 }])
+  },
+)
 
-t.test('a kid with a free slot is not told of room, also if it has a standing order', async (t) => {
-  const scene = Scene.ready({ startKids: 2, maxKids: 2 }, ' next')
-  park(scene, 2)
-  t.match(ofType(scene.rush(8), 'order'), [{ kid: 1 }, { kid: 2, standing: true }])
-  scene.answers(1, 1)
-  scene.finishes(1)
-  // The clients that still wait go.
-  scene.queues[0] = 0
-  t.strictSame(told(scene.pass(5)), [])
-})
+t.test(
+  'room: is not sent to a kid with a free slot, even if it has a standing order',
+  async (t) => {
+    const scene = Scene.ready({ startKids: 2, maxKids: 2 }, ' next')
+    park(scene, 2)
+    t.match(ofType(scene.rush(8), 'order'), [{ kid: 1 }, { kid: 2, standing: true }])
+    scene.answers(1, 1)
+    scene.finishes(1)
+    // The remaining clients disconnect.
+    scene.queues[0] = 0
+    t.strictSame(told(scene.pass(5)), [])
+  },
+)
 
 testRules({
-  'also one with a slot free, whose requests have waited because it was blocked': [
+  'room: is sent to a kid with a free slot whose requests waited while it was blocked': [
     { startKids: 2, maxKids: 2 },
     `
       2 parks 1; pass 1000; 2 says waiting 1; kids: idle, idle; turn: room 2; 2 says waiting 0;
       pass 1000`,
   ],
-  'but not while requests wait in the others too': [
+  'room: is not sent while requests are waiting in the other kids too': [
     { startKids: 2, maxKids: 2 },
     '2 parks 1; 1 parks 2; pass 1000; 1 says waiting 1; 2 says waiting 1; pass 1000',
   ],
-  'so it is in a stop with drainGrace as well': [
+  'drain grace: the maxKids limit also applies in a stop with an explicit drainGrace': [
     { startKids: 3, maxKids: 3, pick: 'fair', graceGiven: true },
     `
       1 parks 1; 2 parks 2; 3 parks 3; resize -1: resized 2; stop: unwatch;
       pass 1: leave 1, leave 2, leave 3, closeListener, unpark 1 too many`,
   ],
-  'without drainGrace a stop ends idle connections after 1 s, whoever keeps them': [
+  'drain grace: without drainGrace, a stop closes idle connections after 1 s': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
       1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4; 3 serves;
@@ -228,51 +245,51 @@ testRules({
       pass 999; pass 1: kill 4 for stop timeout, unpark 2 stop; 3 says park 3 1;
       turn: unpark 3 stop (also one that becomes idle later); pass 1000 (and once)`,
   ],
-  'an upgrade leaves them their grace': [
+  'drain grace: a handover does not shorten it': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
       1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4;
       handOver: leave 2, leave 3, leave 4, unwatch, closeListener;
       pass 1000: kill 4 for stop timeout`,
   ],
-  'requests that wait in a kid bring a kid more, while nobody is idle': [
+  'waiting requests: cause a spawn while no kid is idle': [
     { startKids: 1, maxKids: 3 },
     `
       1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn: spawn 2;
       pass 100 (one on its way will do for one); 2 says idle 1: up 2; turn;
       pass 5: room 1 (and the kid hears that there is room)`,
   ],
-  'and as many as there are requests': [
+  'waiting requests: cause one spawn per request': [
     { startKids: 1, maxKids: 9 },
     `
       1 parks 1; 1 parks 2; 1 parks 3; 1 says resume 1 1; 1 says waiting 2; turn: spawn 2;
       pass 100: spawn 3`,
   ],
-  'none once they wait no more': [
+  'waiting requests: cause no spawn once they are no longer waiting': [
     { startKids: 1, maxKids: 3 },
     '1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; 1 says waiting 0; turn',
   ],
-  'they never are a reason for an order': [
+  'waiting requests: never cause an order': [
     { startKids: 1, maxKids: 1 },
     `
       1 parks 1; 1 parks 2; 1 parks 3; 1 parks 4; 1 says resume 1 1; 1 says waiting 3; turn;
       1 says park 1 1; pass 1000`,
   ],
-  'where the pool is full they are an overload, told like any other': [
+  'waiting requests: are reported as an overload if the pool is full': [
     { startKids: 1, maxKids: 1 },
     `
       1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn; pass 99;
       pass 1: overloadBegan; 1 says done 1 1: done 1 1; 1 says resume 2 1; turn;
       pass 1000 (but every slot is taken); 1 says done 2 1: done 1 1; turn: overloadEnded 100`,
   ],
-  'pressure is for kids that have parked connections only, too': [
+  'pressure: is also sent to kids that have only parked connections': [
     { startKids: 2, maxKids: 2, pressure: true },
     `
       2 parks 1; come 2: unwatch, order 1 x 1, order 2 x 1; 1 accepts 1; 2 says resume 1 1;
       2 accepts 0; 2 says leaving tired: leaving 2 tired; resize -1: resized 1; 2 says park 1 1;
       turn: pressure 1, pressure 2`,
   ],
-  'of surplus kids one that has parked nothing retires, though another is idle longer': [
+  'retire: a kid without parked connections is preferred to one that has been idle longer': [
     { startKids: 3, maxKids: 4, leastKids: 0, minSpare: 1, maxSpare: 2 },
     '3 parks 1; 2 takes; 2 finishes: done 2 1; pass 21000: watch, leaving 2 retire, leave 2',
   ],

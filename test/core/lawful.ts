@@ -1,9 +1,12 @@
-/** What a kid may say when, written down once more from the protocol; the judge of the core's own judgement. */
+/**
+ * An independent model of which statuses the protocol allows when, to check the core's validation
+ * against.
+ */
 
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import type { Status } from '../../src/protocol/statuses.js'
 
-/** Whether the protocol lets this kid say this now. */
+/** Whether the protocol allows this kid to send this status now. */
 export function isLawful(kid: Kid, status: Status): boolean {
   const isUp = kid.slots > 0
   const isReady = isUp || kid.readySlots > 0

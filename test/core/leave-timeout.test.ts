@@ -1,9 +1,9 @@
-/** How long a kid may take that is replaced, and what shortens that: a stop, and want of memory; run with the others. */
+/** Tests `leaveTimeout` for replaced kids, and how a stop or a memory shortage shortens it. */
 
 import t from 'tap'
 import { ofType, Scene } from './scene.js'
 
-/** Two kids, of which the first has a connection that does not end. Whoever is replaced may take ten times as long as a stop. */
+/** Two kids, one of which has an endless connection. `leaveTimeout` is ten times `stopTimeout`. */
 function streaming(): Scene {
   const sizes = { startKids: 2, maxKids: 2, leastKids: 2, reloadStep: 2 }
   const scene = Scene.ready({ ...sizes, stopTimeout: 30_000, leaveTimeout: 300_000 })
@@ -12,7 +12,7 @@ function streaming(): Scene {
   return scene
 }
 
-/** Replaces all kids. Returns those that leave and have a connection. */
+/** Replaces all kids. Returns the draining kids that still have a connection. */
 function reload(scene: Scene): number[] {
   scene.feed({ type: 'reload', settings: scene.state.settings })
   while (scene.turn().some(({ type }) => type === 'again'));
@@ -21,7 +21,7 @@ function reload(scene: Scene): number[] {
   return scene.those('leaving')
 }
 
-/** Which kids are killed, and after how many milliseconds. */
+/** Advances time, and returns each killed kid with the elapsed milliseconds. */
 function killedWithin(scene: Scene, milliseconds: number): number[][] {
   const begun = scene.now
   const killed: number[][] = []
@@ -32,14 +32,14 @@ function killedWithin(scene: Scene, milliseconds: number): number[][] {
   return killed
 }
 
-t.test('a kid that is replaced has leaveTimeout', async (t) => {
+t.test('leaveTimeout: a replaced kid is killed only after it expires', async (t) => {
   const scene = streaming()
   const [old = 0] = reload(scene)
   t.same(killedWithin(scene, 299_000), [])
   t.same(killedWithin(scene, 2_000), [[old, 1_000]])
 })
 
-t.test('a stop shortens it, and is no shorter itself', async (t) => {
+t.test('leaveTimeout: a stop shortens it to the full stopTimeout', async (t) => {
   const scene = streaming()
   const [old = 0] = reload(scene)
   scene.pass(60_000)
@@ -52,7 +52,7 @@ t.test('a stop shortens it, and is no shorter itself', async (t) => {
   t.same([killed.includes(old), killed.includes(serving)], [true, true])
 })
 
-t.test('so does a stop after another parent has taken over', async (t) => {
+t.test('leaveTimeout: a stop after a handover shortens it too', async (t) => {
   const scene = streaming()
   scene.feed({ type: 'handOver' })
   t.same(killedWithin(scene, 60_000), [])
@@ -61,7 +61,7 @@ t.test('so does a stop after another parent has taken over', async (t) => {
 })
 
 t.test(
-  'if memory is short, the oldest ends first, and none before the time of a stop',
+  'leaveTimeout: if memory is short, the oldest draining kid quits first, but not before stopTimeout',
   async (t) => {
     const scene = streaming()
     const [first = 0] = reload(scene)

@@ -1,4 +1,4 @@
-/** What comes of a listener that some kid has changed: what is noticed, who is blamed, and who is not; run with the other tests. */
+/** Tests listeners that a kid has tampered with: what is detected, and which kid is blamed. */
 
 import t from 'tap'
 import { meddlingsWith } from '../../src/core/listeners/meddling.js'
@@ -9,32 +9,37 @@ const sound = { shut: 0, blocking: 0, backlog: 8, SO_LINGER: -1, TCP_DEFER_ACCEP
 const its = { shut: 0, blocking: 1, backlog: 511, SO_LINGER: 0, TCP_DEFER_ACCEPT: 1 }
 
 /**
- * What is found of a listener that was sound, whether kids accept there as they are ordered, and what was done to it.
- * Each single change is made to a real listener in the tests of the guard.
+ * Each case has: the changed properties, whether the kids take orders, and the expected findings.
+ * The listener-guard tests make each single change to a real listener.
  */
 const looks: [what: string, found: Partial<typeof sound>, commanded: boolean, done: string[]][] = [
-  ['a sound listener is left alone', {}, true, []],
-  ['it has no backlog then, and gets it with the rest', { shut: 1, backlog: -22 }, true, ['shut']],
-  ['several at once', { blocking: 1, backlog: 0 }, true, ['blocking', 'backlog']],
-  ['a backlog that the system does not tell', { backlog: -95 }, true, []],
-  ['a server that accepts by itself chooses all', its, false, []],
-  ['but whether it listens', { ...its, shut: 1 }, false, ['shut']],
+  ['an intact listener has no findings', {}, true, []],
+  [
+    'a listener that is shut down is not also reported for its backlog',
+    { shut: 1, backlog: -22 },
+    true,
+    ['shut'],
+  ],
+  ['several changes are all reported', { blocking: 1, backlog: 0 }, true, ['blocking', 'backlog']],
+  ['an unreadable backlog limit is not a change', { backlog: -95 }, true, []],
+  ['a self-accepting server may change the socket options', its, false, []],
+  ['a self-accepting server may not shut the listener down', { ...its, shut: 1 }, false, ['shut']],
 ]
 
-t.test('what was done to a listener', async (t) => {
+t.test('tampering: detects which properties of a listener were changed', async (t) => {
   for (const [what, found, commanded, done] of looks) {
     t.strictSame(meddlingsWith({ ...sound, ...found }, sound, commanded), done, what)
   }
 })
 
 t.test(
-  'a listener that listens again is looked at in the same turn; another goes on resting',
+  'tampering: a repaired listener is polled in the same turn, and an unrepaired one stays paused',
   async (t) => {
     for (const code of [undefined, 'EADDRINUSE']) {
       const scene = Scene.ready()
       scene.arrive()
       scene.feed({ type: 'turn', depths: [-22] })
-      t.strictSame(scene.turn(), [], 'it rests')
+      t.strictSame(scene.turn(), [], 'the listener is backing off')
       const effects = scene.feed({ type: 'meddled', listener: 0, done: ['shut'], code })
       t.match(effects, [{ type: 'meddled', done: ['shut'], code }])
       if (code === undefined) t.strictSame(orders(scene.turn()), ['2 x 1'])
@@ -44,7 +49,7 @@ t.test(
   },
 )
 
-t.test('at a listener that the server has closed nothing is told any more', async (t) => {
+t.test('tampering: is not reported for a listener that the server has closed', async (t) => {
   const scene = Scene.ready()
   scene.stop()
   scene.turn()
@@ -52,7 +57,7 @@ t.test('at a listener that the server has closed nothing is told any more', asyn
   t.equal(scene.counters.meddled, 0)
 })
 
-t.test('a kid whose accept finds the listener shut down is not to blame', async (t) => {
+t.test('accept error EINVAL: the kid is not killed if the listener was shut down', async (t) => {
   const scene = Scene.ready()
   scene.rush()
   t.strictSame(scene.fails(2, 'EINVAL'), [])
@@ -61,17 +66,17 @@ t.test('a kid whose accept finds the listener shut down is not to blame', async 
   t.equal(scene.does(2), 'idle')
 })
 
-t.test('where the listener is sound, EINVAL is the fault of the kid', async (t) => {
+t.test('accept error EINVAL: the kid is killed if the listener is intact', async (t) => {
   const scene = Scene.ready()
   scene.rush()
   scene.fails(2, 'EINVAL')
   const effects = scene.turn()
   t.match(effects, [{ type: 'kill', kid: 2, reason: 'bad listener' }])
-  t.strictSame(orders(effects), ['1 x 1'], 'another gets the connection')
+  t.strictSame(orders(effects), ['1 x 1'], 'another kid gets the connection')
   t.strictSame(names(scene.reaped(2)), ['gone'])
 })
 
-t.test('a kid that is gone by then is not looked for', async (t) => {
+t.test('accept error EINVAL: a kid that has died in the meantime is ignored', async (t) => {
   const scene = Scene.ready()
   scene.rush()
   scene.fails(2, 'EINVAL')

@@ -1,4 +1,4 @@
-/** How many kids memory is enough for, and what the pool makes of that; run with the other tests. */
+/** Tests how many kids fit in memory, and how that limits the pool. */
 
 import t from 'tap'
 import {
@@ -12,22 +12,24 @@ import {
 import fc from '../fast-check.js'
 import { ofType, Scene } from './scene.js'
 
-/** In MB: of `limit` others have 100, and each of `kids` has `ofKid`. */
+/**
+ * A memory reading from values in MB: other processes use 100, and each of `kids` uses `perKid`.
+ */
 function memory(limit: number, ofKid: number, kids = 1): Memory {
   const ofKids = kids * ofKid * 1e6
   return { limit: limit * 1e6, used: 100e6 + ofKids, ofKids, ofKid: ofKid * 1e6 }
 }
 
 const table: [string, Memory, fits: number, more: number][] = [
-  ['a kid counts with a quarter more than it has', memory(900, 80), 8, 9],
-  ['how many there are changes nothing', memory(900, 80, 5), 8, 9],
-  ['there is room for one more, which a reload needs', memory(340, 80), 2, 2],
-  ['a small kid counts with what it will have', memory(500, 9), 10, 11],
-  ['before any kid is up, it counts as a large one', memory(500, 0), 2, 2],
-  ['nothing is left', memory(100, 80), 0, 0],
-  ['more is taken than there is', memory(50, 80), 0, 0],
-  // The two are not read at the same moment.
-  ['kids have more than is used', { ...memory(900, 80), used: 0 }, 9, 10],
+  ['each kid is counted with 25% headroom', memory(900, 80), 8, 9],
+  ['the result does not depend on the current number of kids', memory(900, 80, 5), 8, 9],
+  ['room is left for the extra kid that a reload needs', memory(340, 80), 2, 2],
+  ['a small kid is counted at the minimum size', memory(500, 9), 10, 11],
+  ['before any kid is up, a large size is assumed', memory(500, 0), 2, 2],
+  ['no kid fits if other processes use everything', memory(100, 80), 0, 0],
+  ['no kid fits if usage exceeds the limit', memory(50, 80), 0, 0],
+  // The two values are not read at the same moment.
+  ["the kids' total may exceed the reported usage", { ...memory(900, 80), used: 0 }, 9, 10],
 ]
 
 for (const [title, facts, fits, more] of table) {
@@ -38,7 +40,7 @@ for (const [title, facts, fits, more] of table) {
 }
 
 t.test(
-  'the kids that fit stay below the limit, also when they have grown, or with one more',
+  'memory: the kids that fit stay below the limit, after growth or with one extra kid',
   async () => {
     const megabytes = fc.integer({ min: 1, max: 100_000 })
     fc.assert(
@@ -53,14 +55,17 @@ t.test(
   },
 )
 
-t.test('spares and one kid are there in any case, and never more than maxKids', async (t) => {
-  t.equal(mostKids({ maxKids: 16, minSpare: 0 }, memory(50, 80)), 1)
-  t.equal(mostKids({ maxKids: 16, minSpare: 3 }, memory(50, 80)), 3)
-  t.equal(mostKids({ maxKids: 4, minSpare: 1 }, memory(9_000, 80)), 4)
-  t.equal(moreKidsNow(undefined, 16), Number.POSITIVE_INFINITY)
-})
+t.test(
+  'memory: the pool always gets minSpare and one kid, and never more than maxKids',
+  async (t) => {
+    t.equal(mostKids({ maxKids: 16, minSpare: 0 }, memory(50, 80)), 1)
+    t.equal(mostKids({ maxKids: 16, minSpare: 3 }, memory(50, 80)), 3)
+    t.equal(mostKids({ maxKids: 4, minSpare: 1 }, memory(9_000, 80)), 4)
+    t.equal(moreKidsNow(undefined, 16), Number.POSITIVE_INFINITY)
+  },
+)
 
-t.test('heaps that may outgrow the memory get an old space that does not', async (t) => {
+t.test('memory: heaps that could outgrow the limit get a smaller old space', async (t) => {
   // A container of 1 GB, and one of 8 GB.
   t.equal(oldSpaceThatFits(memory(1_074, 50), 4, 587e6), 136)
   t.equal(oldSpaceThatFits(memory(8_590, 50), 4, 4_345e6), 1_928)
@@ -70,12 +75,12 @@ t.test('heaps that may outgrow the memory get an old space that does not', async
 
 const elastic = { startKids: 2, maxKids: 16, leastKids: 0, minSpare: 1, maxSpare: 4 }
 
-/** As many turns as the pool may want one after the other. */
+/** Runs enough turns for any burst of spawns. */
 function turns(scene: Scene) {
   return Array.from({ length: 20 }, () => scene.turn()).flat()
 }
 
-/** Kids that were started come up, until there are no more. Returns all effects. */
+/** Brings pending kids up until there are none left. Returns all effects. */
 function allUp(scene: Scene) {
   const effects = turns(scene)
   for (let some = scene.those('pending'); some.length > 0; some = scene.those('pending')) {
@@ -85,7 +90,7 @@ function allUp(scene: Scene) {
   return effects
 }
 
-t.test('a pool grows as far as memory allows, and that is told once', async (t) => {
+t.test('memory: limits the growth of the pool, which is reported once', async (t) => {
   const scene = Scene.ready(elastic)
   scene.feed({ type: 'memory', memory: memory(640, 80, 2) })
   scene.rush(2)
@@ -98,43 +103,49 @@ t.test('a pool grows as far as memory allows, and that is told once', async (t) 
   )
   scene.feed({ type: 'memory', memory: undefined })
   turns(scene)
-  t.equal(scene.state.kids.size, 16, 'maxKids alone counts if memory does not')
+  t.equal(scene.state.kids.size, 16, 'only maxKids applies without a memory limit')
 })
 
-t.test('a pool that is larger than memory allows keeps its kids', async (t) => {
+t.test('memory: a pool that is already too large keeps its kids', async (t) => {
   const scene = Scene.ready({ ...elastic, startKids: 4 })
   scene.feed({ type: 'memory', memory: memory(200, 80, 4) })
   t.same(ofType(scene.pass(30_000), 'leaving'), [])
 })
 
-t.test('of the first kids one starts, and the others when it is known that they fit', async (t) => {
-  const scene = new Scene({ ...elastic, startKids: 4 })
-  scene.feed({ type: 'memory', memory: memory(300, 0) })
-  t.equal(ofType(turns(scene), 'spawn').length, 1)
-  scene.says(1, 'idle 1')
-  scene.feed({ type: 'memory', memory: memory(300, 40) })
-  const effects = turns(scene)
-  t.equal(ofType(effects, 'spawn').length, 3)
-  t.same(ofType(effects, 'memoryShort'), [])
-})
+t.test(
+  'memory: one initial kid starts first, and the others once they are known to fit',
+  async (t) => {
+    const scene = new Scene({ ...elastic, startKids: 4 })
+    scene.feed({ type: 'memory', memory: memory(300, 0) })
+    t.equal(ofType(turns(scene), 'spawn').length, 1)
+    scene.says(1, 'idle 1')
+    scene.feed({ type: 'memory', memory: memory(300, 40) })
+    const effects = turns(scene)
+    t.equal(ofType(effects, 'spawn').length, 3)
+    t.same(ofType(effects, 'memoryShort'), [])
+  },
+)
 
-t.test('a reload goes on without memory for a second pool: kids start as others end', async (t) => {
-  const scene = Scene.ready({ ...elastic, startKids: 4 })
-  // For four kids, and one beside them.
-  scene.feed({ type: 'memory', memory: memory(500, 80, 4) })
-  scene.feed({ type: 'reload', settings: scene.state.settings })
-  let most = 0
-  const effects = scene.turn()
-  for (let i = 0; i < 20 && ofType(effects, 'reloaded').length === 0; i++) {
-    effects.push(...allUp(scene))
-    most = Math.max(most, scene.state.kids.size)
-    for (const kid of scene.those('leaving')) effects.push(...scene.reaped(kid))
-  }
-  t.equal(ofType(effects, 'reloaded').length, 1)
-  t.equal(most, 5)
-})
+t.test(
+  'memory: a reload without room for a second pool starts kids as old ones exit',
+  async (t) => {
+    const scene = Scene.ready({ ...elastic, startKids: 4 })
+    // Room for four kids, plus one extra.
+    scene.feed({ type: 'memory', memory: memory(500, 80, 4) })
+    scene.feed({ type: 'reload', settings: scene.state.settings })
+    let most = 0
+    const effects = scene.turn()
+    for (let i = 0; i < 20 && ofType(effects, 'reloaded').length === 0; i++) {
+      effects.push(...allUp(scene))
+      most = Math.max(most, scene.state.kids.size)
+      for (const kid of scene.those('leaving')) effects.push(...scene.reaped(kid))
+    }
+    t.equal(ofType(effects, 'reloaded').length, 1)
+    t.equal(most, 5)
+  },
+)
 
-t.test('a reload goes on even if there is no memory at all: one kid at a time', async (t) => {
+t.test('memory: a reload without any free memory replaces one kid at a time', async (t) => {
   const scene = Scene.ready(elastic)
   scene.feed({ type: 'memory', memory: memory(50, 80, 2) })
   scene.feed({ type: 'reload', settings: scene.state.settings })

@@ -1,10 +1,13 @@
-/** The parent in an overload in which clients give up: it moves the queue into the kids, within bounds. */
+/**
+ * Tests LIFO mode in the parent: when clients give up, the queue moves into the kids, within
+ * limits.
+ */
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { classic, names, ofType, orders, Scene } from './scene.js'
 
-/** Two kids of one slot each, both busy, that have been told `lifo` and queue for listener 0. */
+/** Two busy one-slot kids that were sent `lifo` and queue for listener 0. */
 function overloaded(changes: Partial<CoreSettings> = {}): Scene {
   const scene = Scene.ready({ maxKids: 2, ...changes }, ' next pings')
   scene.rush(2)
@@ -15,7 +18,7 @@ function overloaded(changes: Partial<CoreSettings> = {}): Scene {
   return scene
 }
 
-/** A kid accepts for its queue, and reports as preforkd's own kids do. */
+/** Has a kid accept into its queue, and report that as preforkd's own kids do. */
 function queue(scene: Scene, kid: number, count: number): void {
   scene.says(kid, `queued ${scene.kid(kid).queued + count}`)
   scene.answers(kid, count)
@@ -25,7 +28,7 @@ t.test('newest first: one overloaded kid switches all, until the last has draine
   const scene = Scene.ready()
   scene.says(1, 'overload on')
   t.strictSame(names(scene.turn()), ['newestFirst', 'lifo', 'lifo'])
-  t.strictSame(names(scene.turn()), [], 'each kid is told once')
+  t.strictSame(names(scene.turn()), [], 'each kid is notified once')
   scene.says(2, 'overload grow')
   scene.says(1, 'overload off')
   t.strictSame(names(scene.turn()), [])
@@ -74,7 +77,7 @@ t.test('newest first: a kid whose slots are held by long requests gets no more',
   queue(scene, 2, 1)
   scene.pass(500)
   t.strictSame(orders(scene.rush(1)), ['2 x 64'], 'although its queue is longer')
-  t.strictSame(orders(scene.pass(10)), [], 'and although its order is late')
+  t.strictSame(orders(scene.pass(10)), [], 'even though its order is late')
 })
 
 t.test('newest first: a kid that ignores lifo is ordered for its free slots', async (t) => {
@@ -94,9 +97,13 @@ t.test('newest first: all queues together stay within backlog', async (t) => {
   for (const kid of [1, 2]) queue(scene, kid, 5)
   const atTheBound = scene.pass(500)
   t.strictSame(orders(atTheBound), [])
-  t.strictSame(ofType(atTheBound, 'listenerRests'), [], 'that is no fault of the listener')
+  t.strictSame(ofType(atTheBound, 'listenerRests'), [], 'the listener does not back off')
   scene.says(2, 'queued 4')
-  t.strictSame(orders(scene.turn()), ['2 x 1'], 'one is accepted when one has left')
+  t.strictSame(
+    orders(scene.turn()),
+    ['2 x 1'],
+    'one connection is accepted when one has left the queue',
+  )
 })
 
 t.test('newest first: kids that find nothing are retried with backoff, not killed', async (t) => {
@@ -130,10 +137,10 @@ t.test('newest first: the pool grows by one kid at a time, while there is CPU', 
   scene.says(1, 'overload grow')
   t.equal(ofType(scene.pass(3_000), 'spawn').length, 1)
   scene.says(3, 'idle 100')
-  t.match(ofType(scene.turn(), 'lifo'), [{ kid: 3 }], 'the new kid is told too')
+  t.match(ofType(scene.turn(), 'lifo'), [{ kid: 3 }], 'the new kid is sent lifo too')
 })
 
-t.test('newest first: limits recycle no kid until it is over, but an operator can', async (t) => {
+t.test('newest first: limits recycle no kid while it is on, but an operator can', async (t) => {
   const scene = overloaded({ maxAge: 5_000, maxConnections: 20 })
   scene.rush(60)
   queue(scene, 1, 60)
@@ -146,7 +153,7 @@ t.test('newest first: limits recycle no kid until it is over, but an operator ca
   t.equal(scene.kid(1).outgoing, 'maxAge')
 })
 
-t.test('newest first: a draining kid has time while its queue gets shorter', async (t) => {
+t.test('newest first: a draining kid gets more time while its queue shrinks', async (t) => {
   const scene = overloaded({ stopTimeout: 1_000 })
   scene.rush(5)
   queue(scene, 1, 5)

@@ -1,11 +1,13 @@
-/** `reloadStep: 0`: no kid has a successor beside it, whatever replaces it; run with the others. */
+/**
+ * Tests `reloadStep: 0`: a kid never runs at the same time as its successor, whatever replaces it.
+ */
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { testRules } from './rules.js'
 import { Scene } from './scene.js'
 
-/** A fixed pool in which each kid starts in the place of another. */
+/** A fixed pool with in-place replacement. */
 function inPlace(kids: number, changes: Partial<CoreSettings> = {}): Scene {
   const sizes = { startKids: kids, maxKids: kids, leastKids: kids }
   return Scene.ready({ ...sizes, reloadStep: 0, ...changes })
@@ -20,7 +22,7 @@ function reload(scene: Scene, changes: Partial<CoreSettings> = {}): void {
   turns(scene)
 }
 
-t.test('if nobody is left, one tries each second, also after many failures', async (t) => {
+t.test('reloadStep 0: an empty pool retries every second, even after many failures', async (t) => {
   const scene = inPlace(1)
   reload(scene)
   scene.reaped(1)
@@ -34,16 +36,17 @@ t.test('if nobody is left, one tries each second, also after many failures', asy
   }
   t.ok(tries >= 59, `${tries} seconds with a try`)
   for (const kid of scene.those('pending')) scene.says(kid, 'idle 1')
-  t.equal(scene.those('idle').length, 1, 'the first that comes up serves')
+  t.equal(scene.those('idle').length, 1, 'the first kid that comes up serves')
 })
 
 for (const [what, replace] of Object.entries({
   recycled: (scene: Scene) => scene.feed({ type: 'recycle', kid: 1 }),
-  'too fat': (scene: Scene) => scene.feed({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' }),
+  'over maxRss': (scene: Scene) =>
+    scene.feed({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' }),
   'killed and not reaped yet': (scene: Scene) => scene.feed({ type: 'kill', kid: 1 }),
   'leaving by itself': (scene: Scene) => scene.says(1, 'leaving tired'),
 })) {
-  t.test(`a kid that is ${what} has no successor beside it`, async (t) => {
+  t.test(`reloadStep 0: a kid that is ${what} gets no successor until it has exited`, async (t) => {
     const scene = inPlace(1)
     replace(scene)
     turns(scene)
@@ -56,23 +59,26 @@ for (const [what, replace] of Object.entries({
   })
 }
 
-t.test('a kid near the end of its life serves until it has ended', async (t) => {
-  const scene = inPlace(1, { maxConnections: 10 })
-  for (let served = 0; served < 10; served++) {
-    t.same(scene.states(), ['idle'])
-    scene.rush()
-    scene.answers(1, 1)
-    scene.finishes(1)
+t.test(
+  'reloadStep 0: a kid near maxConnections gets no successor until it has exited',
+  async (t) => {
+    const scene = inPlace(1, { maxConnections: 10 })
+    for (let served = 0; served < 10; served++) {
+      t.same(scene.states(), ['idle'])
+      scene.rush()
+      scene.answers(1, 1)
+      scene.finishes(1)
+      turns(scene)
+    }
+    t.same(scene.states(), ['leaving'])
+    scene.reaped(1)
     turns(scene)
-  }
-  t.same(scene.states(), ['leaving'])
-  scene.reaped(1)
-  turns(scene)
-  t.same(scene.states(), ['pending'])
-})
+    t.same(scene.states(), ['pending'])
+  },
+)
 
 testRules({
-  'the only kid ends before its successor starts, and clients wait': [
+  'reloadStep 0: the only kid exits before its successor starts, and clients wait': [
     { startKids: 1, maxKids: 1, leastKids: 1, reloadStep: 0 },
     `
       reload; turn: leaving 1 reload, leave 1; kids: leaving; come 3: unwatch;
@@ -80,7 +86,7 @@ testRules({
       turn: spawn 2; kids: pending; 2 says idle 1: up 2, reloaded;
       turn: order 2 x 1 (who has waited is served)`,
   ],
-  'of several, one after the other is replaced, and the others serve': [
+  'reloadStep 0: kids are replaced one at a time, while the others serve': [
     { startKids: 3, maxKids: 3, leastKids: 3, reloadStep: 0 },
     `
       reload; turn: leaving 1 reload, leave 1; kids: leaving, idle, idle; 1 dies: gone 1;
@@ -91,14 +97,14 @@ testRules({
       turn: spawn 6; kids: idle, idle, pending; 6 says idle 1: up 6, reloaded; turn;
       kids: idle, idle, idle`,
   ],
-  'if the first successor fails, the others go on, and nobody else leaves': [
+  'reloadStep 0: if the first successor fails, no further old kid is drained': [
     { startKids: 3, maxKids: 3, leastKids: 3, reloadStep: 0 },
     `
       reload; turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 4;
       4 dies: gone 4, reloadFailed 4; turn: spawn 5;
       kids: idle, idle, pending (another try, in the place that is free)`,
   ],
-  'a pool that grows has as many kids after the reload as before': [
+  'reloadStep 0: an elastic pool has the same size after the reload': [
     { startKids: 4, reloadStep: 0, leastKids: 0, minSpare: 1, maxSpare: 4, maxKids: 12 },
     `
       reload; turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 5;
@@ -109,7 +115,7 @@ testRules({
       come 9: unwatch, order 8 x 1, order 7 x 1, order 6 x 1, order 5 x 1, spawn 9;
       turn (it grows if connections wait)`,
   ],
-  'idle connections of the old kid end after a second': [
+  "reloadStep 0: the old kid's idle connections are closed after a second": [
     { startKids: 1, maxKids: 1, leastKids: 1, reloadStep: 0, pressure: true },
     `
       1 takes; 1 says park 1 1; reload; turn: watch, leaving 1 reload, leave 1; pass 990;

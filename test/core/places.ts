@@ -1,8 +1,8 @@
-/** Has the programs of a scene listen. */
+/** Simulates programs that call listen() in a scenario. */
 
 import type { Scene } from './scene.js'
 
-/** The program of a kid listens at these listeners. Those that are not there are opened. */
+/** Has a kid's program listen on these listeners, opening any that do not exist yet. */
 export function listenAt(scene: Scene, kid: number, listeners: readonly number[]): void {
   for (const listener of listeners) {
     if (scene.state.listeners[listener] === undefined) {

@@ -1,4 +1,7 @@
-/** The round as stories: who is ordered for what waits, and what follows from the answers; run with the other tests. */
+/**
+ * Tests the accept round: which kids are ordered for waiting connections, and what their answers
+ * cause.
+ */
 
 import t from 'tap'
 import { wantsDepth } from '../../src/core/scoreboard.js'
@@ -6,7 +9,7 @@ import { testRules } from './rules.js'
 import { names, ofType, Scene } from './scene.js'
 
 t.test(
-  'the queue is measured again after each answer, and watched only when it is dry',
+  'round: the backlog is measured after each answer, and watched only when it is empty',
   async (t) => {
     const scene = Scene.ready({ startKids: 1, maxKids: 1 })
     scene.rush(2)
@@ -17,11 +20,11 @@ t.test(
     scene.answers(1, 1)
     t.ok(wantsDepth(scene.state, 0, scene.now))
     t.strictSame(names(scene.turn()), ['watch'])
-    t.notOk(wantsDepth(scene.state, 0, scene.now), 'the poller knows from here on')
+    t.notOk(wantsDepth(scene.state, 0, scene.now), 'the poller takes over from here')
   },
 )
 
-t.test('an order that could not be written was never sent', async (t) => {
+t.test('round: an order that could not be written is not counted', async (t) => {
   for (const [why, state, reason] of [
     ['gone', 'leaving', undefined],
     ['full', 'killed', 'reads nothing'],
@@ -37,23 +40,23 @@ t.test('an order that could not be written was never sent', async (t) => {
 })
 
 testRules({
-  'one connection orders exactly one kid': [
+  'round: one connection orders exactly one kid': [
     { startKids: 4 },
     'arrive 1: unwatch; turn: order 4 x 1; turn (and a second turn orders nobody else)',
   ],
-  'two connections order two kids, once each': [
+  'round: two connections order two kids, once each': [
     { startKids: 4 },
     'come 2: unwatch, order 4 x 1, order 3 x 1; turn',
   ],
-  'a third that comes meanwhile orders a third kid at once': [
+  'round: a connection that arrives while orders are open orders another kid immediately': [
     { startKids: 4 },
     'come 2: unwatch, order 4 x 1, order 3 x 1; come 1: order 2 x 1',
   ],
-  'more connections than kids fill the kids’ slots evenly': [
+  'round: more connections than kids fill the slots evenly': [
     { startKids: 2, slots: 4 },
     'come 5: unwatch, order 2 x 3, order 1 x 2',
   ],
-  'orders go out in the turn, after all that was said before it': [
+  'round: orders go out in the turn, after all earlier statuses': [
     { startKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1;
@@ -61,44 +64,47 @@ testRules({
       1 finishes: done 1 1; 2 finishes: done 2 1;
       turn: order 2 x 1 (the turn knows of both, and takes the lastIdle)`,
   ],
-  'a readable listener that is not watched means nothing': [{}, 'arrive 1: unwatch; readable'],
-  'a queue whose length is unknown is taken one by one': [
+  'round: a readable event for an unwatched listener is ignored': [
+    {},
+    'arrive 1: unwatch; readable',
+  ],
+  'round: a backlog of unknown length is accepted one connection at a time': [
     { startKids: 3, depthKnown: [false] },
     'come 5: unwatch, order 3 x 1; 3 accepts 1; turn: order 2 x 1',
   ],
-  'the first kid to come up gets the order that waits': [
+  'round: the first kid to come up is ordered for a waiting connection': [
     { startKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; turn; come 1: unwatch; 2 says idle 1: up 2;
       turn: order 2 x 1; 1 says idle 1: up 1; turn`,
   ],
-  'kids are spawned one a turn, and another turn is asked for while more are wanted': [
+  'round: one kid is spawned per turn, and further turns follow while more are needed': [
     { startKids: 3 },
     'begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; turn',
   ],
-  'the pool grows while connections wait, as far as maxKids': [
+  'round: the pool grows up to maxKids while connections wait': [
     { startKids: 1, maxKids: 3 },
     '1 takes; come 9: spawn 2; turn: spawn 3; turn',
   ],
-  'kids that are idle in the meantime need no more kids': [
+  'round: no kid is spawned while orders to idle kids are open': [
     { startKids: 2, maxKids: 9 },
     'come 9: unwatch, order 2 x 1, order 1 x 1',
   ],
-  'an order is counted, and a round is a turn that ordered': [
+  'round: each order is counted, and each turn with orders counts as a round': [
     { startKids: 3 },
     `
       come 2: unwatch, order 3 x 1, order 2 x 1; turn; come 1: order 1 x 1;
       count orders rounds: 3, 2`,
   ],
-  'a notice that could not be written does not undo the order before it': [
+  'round: a notice that could not be written does not cancel the open order': [
     { startKids: 1 },
     `
       come 1: unwatch, order 1 x 1; 1 unsent gone; count orders: 1;
       1 dies: lost 0 and 1 of 1, gone 1; count unanswered: 1`,
   ],
-  'a kid that hangs up is ordered no more, and its room is filled': [
+  'round: a kid that hangs up gets no more orders, and is replaced': [
     { startKids: 2 },
     '2 hangup; turn: spawn 3; come 2: unwatch, order 1 x 1',
   ],
-  'a line that is none kills its kid at once': [{}, '1 broke: kill 1 for protocol'],
+  'round: an invalid line kills its kid immediately': [{}, '1 broke: kill 1 for protocol'],
 })

@@ -1,6 +1,6 @@
 /**
- * Rules of the core as stories: what happens to a server, and after a colon what its parent does about it or tells. Without a colon
- * that is nothing. Words in brackets say why.
+ * A small script language for testing the core. Each step is an event, followed by a colon and the
+ * expected effects; without a colon, no effect is expected. Text in parentheses is a comment.
  */
 
 import t from 'tap'
@@ -8,10 +8,13 @@ import type { Effect } from '../../src/core/events.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { Scene } from './scene.js'
 
-/** A server whose kids are up, unless the story says `begin`. With `up next` they have said this word when they came up. */
+/**
+ * Settings and a script. The kids are already up, unless the script starts with `begin`. A first
+ * step such as `up next` lists their capabilities.
+ */
 export type Rule = readonly [settings: Partial<CoreSettings>, story: string]
 
-/** What happens, by its first word; with a number before it, to that kid. */
+/** The action for each first word of a step. A leading number selects a kid. */
 const acts: Readonly<
   Record<string, (scene: Scene, words: readonly string[], kid: number) => Effect[]>
 > = {
@@ -52,14 +55,14 @@ const acts: Readonly<
   kill: (scene, _, kid) => scene.feed({ type: 'kill', kid }),
 }
 
-/** How many stories begin, and what that stands for. The number after `parks` is that of the order. */
+/** Shorthands for common sequences. The number after `parks` is the order number. */
 const usual = [
   [/(\d+) parks (\d+)/g, '$1 takes; $1 says park $2 1; turn: watch'],
   [/(\d+) serves\b/g, '$1 takes; turn: watch'],
   [/(\d+) takes\b/g, 'come 1: unwatch, order $1 x 1; $1 accepts 1'],
 ] as const
 
-/** What the core answers with, in a few words. */
+/** Formats an effect as it is written in scripts. */
 export function wordsOf(effect: Effect): string {
   switch (effect.type) {
     case 'order': {
@@ -93,7 +96,7 @@ export function wordsOf(effect: Effect): string {
   }
 }
 
-/** What a scene shows at the end of a step: `kids` what they do, `count` counters. */
+/** Evaluates an inspection step: `kids` lists the kids' states, and `count` lists counters. */
 function shown(scene: Scene, words: readonly string[]): string | undefined {
   if (words[0] === 'kids') return scene.states().join(', ')
   if (words[0] !== 'count') return undefined
@@ -119,7 +122,7 @@ function tell(scene: Scene, step: string): string {
     .join(', ')
 }
 
-/** Tests that each story goes as it is told. */
+/** Defines one test per script, which checks that each step has exactly the expected effects. */
 export function testRules(rules: Readonly<Record<string, Rule>>): void {
   for (const [rule, [settings, story]] of Object.entries(rules)) {
     t.test(rule, async (t) => {

@@ -1,4 +1,4 @@
-/** A small stage for the core: one state, one clock, queues by number; used by the tests that tell a story. */
+/** A test driver for the core: one state, a fake clock, and backlogs as plain numbers. */
 
 import { strict as assert } from 'node:assert'
 import { type Census, takeCensus } from '../../src/core/census.js'
@@ -20,7 +20,7 @@ const never = Number.POSITIVE_INFINITY
 
 const standard = settingsOf(parseOptions({ handler: 'h.js' }), [])
 
-/** The defaults of the command, with a pool of one kid that parks nothing. */
+/** The CLI's default settings, with a pool of one kid that parks nothing. */
 export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings {
   return {
     ...standard,
@@ -36,7 +36,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
   }
 }
 
-/** A pool that neither grows for want of spares nor shrinks, of kids that serve for ever. */
+/** Settings for a pool that keeps no spares, never shrinks and never recycles. */
 export function still(leastKids: number) {
   return {
     leastKids,
@@ -49,10 +49,10 @@ export function still(leastKids: number) {
   }
 }
 
-/** The classic round of the essay: one order at a time, waited for in full. */
+/** The classic round: one order at a time, always awaited. */
 export const classic = { maxOrders: 1, lateAfter: never } as const
 
-/** One step with every invariant checked, before it, after it and across it. */
+/** Runs one step, and checks every invariant of the step and the resulting state. */
 export function checkedStep(state: State, event: Event, now: number): Effect[] {
   const before = cloneState(state)
   const effects = step(state, event, now)
@@ -61,7 +61,7 @@ export function checkedStep(state: State, event: Event, now: number): Effect[] {
   return effects
 }
 
-/** Effects of one type. */
+/** Filters effects by type. */
 export function ofType<T extends Effect['type']>(
   effects: readonly Effect[],
   type: T,
@@ -69,21 +69,21 @@ export function ofType<T extends Effect['type']>(
   return effects.filter((effect) => effect.type === type) as Extract<Effect, { type: T }>[]
 }
 
-/** The effects by name, the noise of `again` left out. */
+/** The types of the effects, without `again`. */
 export function names(effects: readonly Effect[]): string[] {
   return effects.map(({ type }) => type).filter((type) => type !== 'again')
 }
 
-/** Who was ordered what, as `kid x count`. */
+/** The orders among the effects, formatted as `KID x COUNT`. */
 export function orders(effects: readonly Effect[]): string[] {
   return ofType(effects, 'order').map(({ kid, count }) => `${kid} x ${count}`)
 }
 
-/** The stage. */
+/** Drives the core through events, and checks the invariants after each one. */
 export class Scene {
   readonly state: State
   now = 1_000
-  /** How many wait at each listener; the test moves them. */
+  /** The backlog length of each listener. Tests may change it directly. */
   queues: number[]
 
   constructor(changes: Partial<CoreSettings> = {}) {
@@ -91,7 +91,7 @@ export class Scene {
     this.queues = this.state.listeners.map(() => 0)
   }
 
-  /** A scene whose first kids are all up, its listeners watched. */
+  /** Creates a scenario whose initial kids are up and whose listeners are watched. */
   static ready(changes: Partial<CoreSettings> = {}, able = ''): Scene {
     const scene = new Scene({ startKids: 2, ...changes })
     const { startKids, slots } = scene.state.settings
@@ -113,7 +113,7 @@ export class Scene {
     return listenerOf(this.state, number)
   }
 
-  /** What a kid does, in the word that users see. */
+  /** A kid's state, as users see it. */
   does(number: number): KidState {
     return stateOf(this.kid(number))
   }
@@ -126,7 +126,7 @@ export class Scene {
     return [...this.state.kids.values()].map(stateOf)
   }
 
-  /** The numbers of the kids that do something, in the word that users see. */
+  /** The numbers of the kids that are in this state. */
   those(doing: KidState): number[] {
     return [...this.state.kids.keys()].filter((number) => this.does(number) === doing)
   }
@@ -139,14 +139,14 @@ export class Scene {
     return checkedStep(this.state, event, this.now)
   }
 
-  /** A line from a kid, as it stands on the wire. */
+  /** Delivers a raw status line from a kid. */
   says(kid: number, line: string): Effect[] {
     const status = parseStatus(line)
     if (typeof status === 'string') return this.feed({ type: 'broke', kid, detail: status })
     return this.feed({ type: 'status', kid, status })
   }
 
-  /** A kid answers the order that is out to it, and the queue moves on. */
+  /** Has a kid answer its open order, and removes the connections from the backlog. */
   answers(kid: number, count: number): Effect[] {
     const { order } = this.kid(kid)
     assert.ok(order, `no order is out to kid ${kid}`)
@@ -154,14 +154,14 @@ export class Scene {
     return this.says(kid, `accepted ${order.seq} ${count}`)
   }
 
-  /** A kid fails the order that is out to it. */
+  /** Has a kid answer its open order with an accept() error. */
   fails(kid: number, code: string, count = 0): Effect[] {
     const { order } = this.kid(kid)
     assert.ok(order, `no order is out to kid ${kid}`)
     return this.says(kid, `failed ${order.seq} ${count} ${code}`)
   }
 
-  /** A kid has finished one connection, its oldest. */
+  /** Has a kid finish its oldest connection. */
   finishes(kid: number): Effect[] {
     return this.says(kid, `done ${this.kid(kid).holds[0]?.seq} 1`)
   }
@@ -170,14 +170,14 @@ export class Scene {
     return this.feed({ type: 'reaped', kid })
   }
 
-  /** Connections arrive; the poller tells of them where it is asked to. */
+  /** Adds connections to a backlog, with a `readable` event if the listener is watched. */
   arrive(count = 1, listener = 0): Effect[] {
     this.queues[listener] = (this.queues[listener] ?? 0) + count
     if (!this.listener(listener).watched) return []
     return this.feed({ type: 'readable', listener })
   }
 
-  /** The queues as the parent measures them in a turn. */
+  /** The backlog lengths as the parent would measure them in a turn. */
   depths(): number[] {
     return this.queues.map((length, number) => {
       if (!wantsDepth(this.state, number, this.now)) return 0
@@ -196,17 +196,17 @@ export class Scene {
     return this.feed({ type: 'stop', graceful, depths })
   }
 
-  /** Connections arrive and a turn passes. */
+  /** Adds connections to a backlog, and runs a turn. */
   rush(count = 1, listener = 0): Effect[] {
     return [...this.arrive(count, listener), ...this.turn()]
   }
 
-  /** When something is next due. An event since the last turn may have brought it. */
+  /** The next deadline, including any that an event has added since the last turn. */
   due(): number {
     return Math.min(this.state.due, this.census.due)
   }
 
-  /** Lets time pass, with a turn at each moment for which the core wants one, and one at the end. */
+  /** Advances time, with a turn at each deadline and one at the end. */
   pass(milliseconds: number): Effect[] {
     const until = this.now + milliseconds
     const effects: Effect[] = []
@@ -219,7 +219,10 @@ export class Scene {
     return [...effects, ...this.turn()]
   }
 
-  /** Lets seconds pass, with the parent's look at its kids in each. Kids answer their pings at once, except the `blocked`. */
+  /**
+   * Advances whole seconds, each with the parent's tick. All kids but the `blocked` answer pings at
+   * once.
+   */
   seconds(count: number, ...blocked: number[]): Effect[] {
     const effects: Effect[] = []
     for (let second = 0; second < count; second++) {

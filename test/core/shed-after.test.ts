@@ -1,4 +1,4 @@
-/** shedAfter: whoever has waited too long is shed, and nobody else; run with the other tests. */
+/** Tests that `shedAfter` sheds exactly the connections that have waited too long. */
 
 import t from 'tap'
 import fc from '../fast-check.js'
@@ -6,7 +6,7 @@ import { ofType, Scene } from './scene.js'
 
 const shedAfter = 1_000
 
-/** One busy kid, and a queue whose arrivals are remembered. */
+/** One busy kid, and a backlog whose arrival times are recorded. */
 class Waiting {
   readonly scene = Scene.ready({ startKids: 1, maxKids: 1, shedAfter })
   readonly arrivals: number[] = []
@@ -24,7 +24,7 @@ class Waiting {
     this.turn()
   }
 
-  /** Another arrives without any event that the parent would notice, unless the poller is asked. */
+  /** Adds a connection that causes no event, unless the listener is watched. */
   slipIn(): void {
     if (this.scene.listener().watched) {
       this.arrive(1)
@@ -34,7 +34,7 @@ class Waiting {
     this.scene.queues[0] = this.arrivals.length
   }
 
-  /** A turn; if the kid is ordered it accepts at once. */
+  /** Runs a turn. If the kid is ordered, it accepts immediately. */
   turn(): void {
     this.perform(this.scene.turn())
     if (this.scene.state.kids.get(1)?.order === undefined) return
@@ -52,7 +52,7 @@ class Waiting {
     this.scene.now = until
   }
 
-  /** The kid finishes and takes the next. */
+  /** The kid finishes its connection and accepts the next. */
   serve(): void {
     if (this.scene.kid(1).holds.length > 0) this.scene.finishes(1)
     this.turn()
@@ -67,16 +67,19 @@ class Waiting {
   }
 }
 
-t.test('a connection is shed when it has waited for shedAfter, and not before', async (t) => {
-  const queue = new Waiting()
-  queue.arrive(3)
-  queue.pass(999)
-  t.strictSame(queue.ages, [])
-  queue.pass(1)
-  t.strictSame(queue.ages, [1_000, 1_000, 1_000])
-})
+t.test(
+  'shedAfter: a connection is shed when it has waited that long, and not before',
+  async (t) => {
+    const queue = new Waiting()
+    queue.arrive(3)
+    queue.pass(999)
+    t.strictSame(queue.ages, [])
+    queue.pass(1)
+    t.strictSame(queue.ages, [1_000, 1_000, 1_000])
+  },
+)
 
-t.test('those behind are shed in their turn', async (t) => {
+t.test('shedAfter: later connections are shed when their own time is up', async (t) => {
   const queue = new Waiting()
   queue.arrive(1)
   queue.pass(500)
@@ -86,47 +89,53 @@ t.test('those behind are shed in their turn', async (t) => {
   queue.pass(499)
   t.strictSame(queue.ages, [1_000])
   queue.pass(101)
-  t.strictSame(queue.ages, [1_000, 1_100, 1_100], 'within a tenth')
+  t.strictSame(queue.ages, [1_000, 1_100, 1_100], 'within a tenth of shedAfter')
 })
 
-t.test('what a kid takes in the meantime is not shed as well', async (t) => {
+t.test(
+  'shedAfter: a connection that a kid accepts meanwhile does not cause an extra shed',
+  async (t) => {
+    const queue = new Waiting()
+    queue.arrive(2)
+    queue.pass(900)
+    queue.serve()
+    queue.arrive(1)
+    queue.pass(100)
+    t.strictSame(queue.ages, [1_000], 'one was accepted, one is shed, and one is still young')
+  },
+)
+
+t.test(
+  'shedAfter: a connection that a dead kid may have accepted does not count as waiting',
+  async (t) => {
+    const queue = new Waiting()
+    queue.arrive(2)
+    queue.pass(900)
+    queue.scene.finishes(1)
+    queue.scene.turn()
+    // The kid accepts and dies without answering, and a new client arrives.
+    queue.arrivals.shift()
+    queue.scene.queues[0] = 1
+    queue.scene.reaped(1)
+    queue.slipIn()
+    queue.turn()
+    queue.scene.says(2, 'idle 1')
+    queue.scene.turn()
+    queue.arrivals.shift()
+    queue.scene.answers(2, 1)
+    queue.turn()
+    queue.pass(999)
+    t.strictSame(queue.ages, [], 'the early connections are gone, and the last is still young')
+    queue.pass(101)
+    t.equal(queue.ages.length, 1)
+  },
+)
+
+t.test('shedAfter: the arrival samples are cleared when the backlog is empty', async (t) => {
   const queue = new Waiting()
-  queue.arrive(2)
-  queue.pass(900)
-  queue.serve()
   queue.arrive(1)
-  queue.pass(100)
-  t.strictSame(queue.ages, [1_000], 'one is gone, one is old, one is young')
-})
-
-t.test('what a dead kid may have taken without a word is not taken for waiting', async (t) => {
-  const queue = new Waiting()
-  queue.arrive(2)
   queue.pass(900)
-  queue.scene.finishes(1)
-  queue.scene.turn()
-  // It accepts, says nothing, and dies; somebody new comes.
-  queue.arrivals.shift()
-  queue.scene.queues[0] = 1
-  queue.scene.reaped(1)
-  queue.slipIn()
-  queue.turn()
-  queue.scene.says(2, 'idle 1')
-  queue.scene.turn()
-  queue.arrivals.shift()
-  queue.scene.answers(2, 1)
-  queue.turn()
-  queue.pass(999)
-  t.strictSame(queue.ages, [], 'all who came first are gone, and the last has not waited as long')
-  queue.pass(101)
-  t.equal(queue.ages.length, 1)
-})
-
-t.test('a queue that ran dry is forgotten', async (t) => {
-  const queue = new Waiting()
-  queue.arrive(1)
-  queue.pass(900)
-  // Taken by somebody who does not say so.
+  // The connection is accepted without being reported.
   queue.scene.finishes(1)
   queue.arrivals.shift()
   queue.scene.queues[0] = 0
@@ -135,15 +144,18 @@ t.test('a queue that ran dry is forgotten', async (t) => {
   t.strictSame(queue.scene.listener().tail, [])
 })
 
-t.test('where the server is not overloaded nobody is shed, however long he waited', async (t) => {
-  const scene = new Scene({ startKids: 1, maxKids: 1, shedAfter })
-  scene.turn()
-  scene.rush(3)
-  t.strictSame(ofType(scene.pass(5_000), 'turnAway'), [], 'the kid is on its way')
-})
+t.test(
+  'shedAfter: sheds nothing without an overload, however long a connection waits',
+  async (t) => {
+    const scene = new Scene({ startKids: 1, maxKids: 1, shedAfter })
+    scene.turn()
+    scene.rush(3)
+    t.strictSame(ofType(scene.pass(5_000), 'turnAway'), [], 'the kid is still starting')
+  },
+)
 
 t.test(
-  'whatever comes and goes, nobody younger than shedAfter is shed, and nobody stays 1.1 times as long',
+  'shedAfter: in any sequence, no younger connection is shed, and none waits 1.1 times as long',
   async (t) => {
     const happening = fc.record({
       what: fc.constantFrom('arrive', 'slipIn', 'serve', 'pass'),

@@ -1,14 +1,17 @@
-/** Orders that busy kids get ahead of time: when, how many, and that nobody waits or is blamed for them; run with the other tests. */
+/**
+ * Tests standing orders: when they are given, their size, and that they delay no client and blame
+ * no kid.
+ */
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { testRules } from './rules.js'
 import { names, ofType, orders, Scene } from './scene.js'
 
-/** A connection that has had a slot for this long, in milliseconds, was not quick. */
+/** A connection that holds a slot for this long is not quick. */
 const quick = 5
 
-/** Kids that are up and take standing orders. They have taken `taken` connections each. */
+/** Kids that are up and support standing orders, each with `taken` connections. */
 function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scene {
   const scene = new Scene({ startKids: 1, maxKids: changes.startKids ?? 1, ...changes })
   const { startKids, slots } = scene.state.settings
@@ -22,42 +25,52 @@ function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scene {
   return scene
 }
 
-/** The standing orders among the effects, as `kid x count`. */
+/** The standing orders among the effects, formatted as `KID x COUNT`. */
 function standing(effects: ReturnType<Scene['turn']>): string[] {
   return orders(effects.filter((effect) => effect.type === 'order' && effect.standing))
 }
 
-t.test('an empty answer is no fault, and the kid is ordered at once', async (t) => {
-  const scene = busyKids()
-  for (let i = 0; i < 4; i++) {
-    scene.rush()
-    scene.finishes(1)
-    scene.answers(1, 0)
-    t.strictSame(orders(scene.turn()), ['1 x 1'])
-    scene.answers(1, 1)
-  }
-  t.equal(scene.kid(1).emptyAnswers[0], 0)
-})
-
-t.test('whoever finds nothing because of a standing order is not suspected', async (t) => {
-  for (const first of [1, 2]) {
-    const scene = busyKids({ startKids: 2 })
-    scene.rush(2)
-    scene.finishes(2)
-    scene.answers(2, 1)
-    scene.finishes(2)
-    t.strictSame(orders(scene.turn()), ['2 x 1'])
-    // The first kid accepts what the second was ordered for.
-    scene.finishes(1)
-    const answers = [() => scene.answers(1, 1), () => scene.answers(2, 0)]
-    for (const answer of first === 1 ? answers : answers.reverse()) answer()
-    t.strictSame(orders(scene.rush()), ['2 x 1'], 'it is ordered at once for who comes next')
-    t.equal(scene.kid(2).emptyAnswers[0], 0)
-  }
-})
+t.test(
+  'standing orders: an empty answer is not a fault, and the kid is ordered again immediately',
+  async (t) => {
+    const scene = busyKids()
+    for (let i = 0; i < 4; i++) {
+      scene.rush()
+      scene.finishes(1)
+      scene.answers(1, 0)
+      t.strictSame(orders(scene.turn()), ['1 x 1'])
+      scene.answers(1, 1)
+    }
+    t.equal(scene.kid(1).emptyAnswers[0], 0)
+  },
+)
 
 t.test(
-  'a kid with several slots is ordered for its part, and no more than it may take',
+  "standing orders: a kid that finds nothing because of another's is not suspected",
+  async (t) => {
+    for (const first of [1, 2]) {
+      const scene = busyKids({ startKids: 2 })
+      scene.rush(2)
+      scene.finishes(2)
+      scene.answers(2, 1)
+      scene.finishes(2)
+      t.strictSame(orders(scene.turn()), ['2 x 1'])
+      // The first kid accepts the connection that the second was ordered for.
+      scene.finishes(1)
+      const answers = [() => scene.answers(1, 1), () => scene.answers(2, 0)]
+      for (const answer of first === 1 ? answers : answers.reverse()) answer()
+      t.strictSame(
+        orders(scene.rush()),
+        ['2 x 1'],
+        'the kid is ordered immediately for the next client',
+      )
+      t.equal(scene.kid(2).emptyAnswers[0], 0)
+    }
+  },
+)
+
+t.test(
+  'standing orders: a kid with several slots gets its share, within maxConnections',
   async (t) => {
     const scene = busyKids({ startKids: 2, slots: 3, maxConnections: 5 }, 3)
     t.strictSame(standing(scene.rush(4)), ['1 x 2', '2 x 2'])
@@ -66,19 +79,19 @@ t.test(
   },
 )
 
-t.test('a quick kid is ordered for several connections, one after another', async (t) => {
+t.test('standing orders: a quick kid gets one for several sequential connections', async (t) => {
   const scene = busyKids({ startKids: 2 })
   for (const kid of [1, 2]) {
     scene.finishes(kid)
     scene.rush()
     scene.answers(kid, 1)
   }
-  t.strictSame(standing(scene.rush(13)), ['1 x 3', '2 x 3'], 'half of its part')
+  t.strictSame(standing(scene.rush(13)), ['1 x 3', '2 x 3'], 'half of its share')
   for (let i = 0; i < 2; i++) {
     scene.finishes(1)
     scene.answers(1, 1)
-    t.equal(scene.does(1), 'booked', 'the order lasts')
-    t.strictSame(ofType(scene.pass(60_000), 'kill'), [], 'and waits for the next free slot')
+    t.equal(scene.does(1), 'booked', 'the order stays open')
+    t.strictSame(ofType(scene.pass(60_000), 'kill'), [], 'the order waits for the next free slot')
   }
   scene.finishes(1)
   scene.answers(1, 1)
@@ -86,11 +99,11 @@ t.test('a quick kid is ordered for several connections, one after another', asyn
   scene.finishes(2)
   scene.answers(2, 1)
   scene.answers(2, 0)
-  t.equal(scene.does(2), 'busy', 'it has found nothing more')
+  t.equal(scene.does(2), 'busy', 'an empty answer ends the order')
   t.match(scene.census.orders, [{ standing: 0, promised: 0, out: 0 }])
 })
 
-t.test('listeners take turns', async (t) => {
+t.test('standing orders: alternate between listeners', async (t) => {
   const scene = busyKids({ depthKnown: [true, true] })
   const listeners: number[] = []
   scene.arrive(9, 0)
@@ -109,19 +122,19 @@ t.test('listeners take turns', async (t) => {
 })
 
 const without: Record<string, Partial<CoreSettings>> = {
-  'when they are off': { standingOrders: 'off' },
+  'with standingOrders off': { standingOrders: 'off' },
   'in the classic round': { maxOrders: 1, lateAfter: Number.POSITIVE_INFINITY },
-  'if what waits too long is shed': { shedAfter: 1_000 },
-  'if all that cannot be served is shed': { overload: 'abrupt' },
+  'with shedAfter': { shedAfter: 1_000 },
+  'with abrupt overload': { overload: 'abrupt' },
 }
 
 for (const [when, changes] of Object.entries(without)) {
-  t.test(`there are no standing orders ${when}`, async (t) => {
+  t.test(`standing orders: none are given ${when}`, async (t) => {
     t.strictSame(standing(busyKids(changes).rush(3)), [])
   })
 }
 
-t.test('overload is seen, and the pool grows, as without them', async (t) => {
+t.test('standing orders: neither hide an overload nor keep the pool from growing', async (t) => {
   const scene = busyKids()
   scene.rush(3)
   t.equal(ofType(scene.pass(200), 'overloadBegan').length, 1)
@@ -129,7 +142,7 @@ t.test('overload is seen, and the pool grows, as without them', async (t) => {
   t.strictSame(names(growing.rush(1)), ['unwatch', 'order', 'spawn'])
 })
 
-t.test('all orders together are for no more connections than wait', async (t) => {
+t.test('standing orders: all orders together cover no more connections than wait', async (t) => {
   const scene = busyKids({ startKids: 3, slots: 4 }, 3)
   for (let i = 0; i < 3; i++) scene.finishes(1)
   for (const number of [2, 3]) scene.kid(number).isQuick = true
@@ -140,21 +153,21 @@ t.test('all orders together are for no more connections than wait', async (t) =>
 })
 
 testRules({
-  'a busy kid gets its next order when connections wait, and only one': [
+  'standing orders: a busy kid gets exactly one when connections wait': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 2: unwatch, next 1 x 1; kids: booked; come 1 (a kid has one order at a time);
       count orders standing: 2, 1`,
   ],
-  'the end and the answer come together, and the next order goes out': [
+  'standing orders: after done and accepted arrive together, the next one goes out': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 2: unwatch, next 1 x 1; 1 finishes: done 1 1; 1 accepts 1; kids: busy; turn: next 1 x 1;
       count accepted done empty late: 2, 1, 0, 0`,
   ],
-  'who is idle first is ordered as if there were no standing orders': [
+  'standing orders: an idle kid is ordered as if there were none': [
     { startKids: 2, maxKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
@@ -163,7 +176,7 @@ testRules({
       2 accepts 0; turn: order 2 x 1 (it found nothing, and another has come since);
       kids: booked, ordered; 2 accepts 1; 1 finishes: done 1 1; 1 accepts 1`,
   ],
-  'a kid that blocks is not late, and nobody waits for it': [
+  'standing orders: never become late, and no client waits for a blocked kid': [
     { startKids: 2, maxKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
@@ -173,7 +186,7 @@ testRules({
       turn: order 2 x 1; 2 accepts 1; turn: watch (the backlog is empty, so it is watched);
       kids: booked, busy`,
   ],
-  'acceptTimeout begins when a slot is free': [
+  'standing orders: acceptTimeout starts when a slot is free': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
@@ -181,14 +194,14 @@ testRules({
       kids: booked (it gets no other order meanwhile); pass 999;
       pass 1: kill 1 for accept timeout, spawn 2`,
   ],
-  'the parked connection that takes the slot again stops that time': [
+  'standing orders: acceptTimeout stops when a resumed connection takes the slot again': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 1: unwatch, next 1 x 1; 1 says park 1 1; pass 500: overloadBegan; 1 says resume 1 1;
       pass 5000; 1 finishes: done 1 1; pass 999; 1 accepts 1; kids: busy`,
   ],
-  'a kid that declines while it is busy gets no further standing order': [
+  'standing orders: a kid that declines one while busy gets no more until it accepts again': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
@@ -196,14 +209,14 @@ testRules({
       come 1 (or the two would do nothing else); 1 finishes: done 1 1; turn: order 1 x 1;
       1 accepts 1; turn: next 1 x 1 (until it has accepted again)`,
   ],
-  'no kid gets one while another is idle': [
+  'standing orders: a busy kid gets none while another is idle': [
     { startKids: 2, maxKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
       2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 2 accepts 1;
       1 accepts 0; come 3 (also if that one has just found nothing)`,
   ],
-  'fewer connections than kids are left to whoever is free first': [
+  'standing orders: none are given for fewer connections than kids': [
     { startKids: 3, maxKids: 3 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; 1 says idle 1 next: up 1;
@@ -211,7 +224,7 @@ testRules({
       come 3: unwatch, order 3 x 1, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;
       3 accepts 1; turn: watch; come 2: unwatch; come 1: next 1 x 1, next 2 x 1, next 3 x 1`,
   ],
-  'a quick kid is ordered so also when it is idle': [
+  'standing orders: a quick kid gets one even when it is idle': [
     { startKids: 2, maxKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
@@ -221,19 +234,19 @@ testRules({
       turn: order 1 x 1 (but not after it has found nothing); pass 999: overloadBegan;
       pass 1: kill 1 for accept timeout, kill 2 for accept timeout, spawn 3 (it must answer)`,
   ],
-  'a slow kid is ordered for one at a time': [
+  'standing orders: a slow kid gets one connection at a time': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; pass 5;
       1 finishes: done 1 1; 1 takes; come 7: next 1 x 1`,
   ],
-  'a kid that dies during such an order has accepted no more than its slots': [
+  'standing orders: a kid that dies counts at most its slots as unanswered': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 finishes: done 1 1;
       1 takes; come 99: next 1 x 8; 1 dies: lost 1 and 1 of 1, gone 1`,
   ],
-  'a listener at which few wait is not forgotten beside a full one': [
+  'standing orders: a listener with a short backlog does not starve next to a long one': [
     { startKids: 2, maxKids: 2, depthKnown: [true, true] },
     `
       begin; turn: watch, watch 1, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
@@ -244,37 +257,37 @@ testRules({
       turn: next 1 x 2, watch 1; 1 accepts 1 (it is served next or after that); turn;
       kids: booked, booked (then there are standing orders again)`,
   ],
-  'a kid that has not asked for standing orders gets none': [
+  'standing orders: a kid without the `next` capability gets none': [
     { startKids: 1, maxKids: 1 },
     '1 takes; come 3',
   ],
-  'nor does one in which requests wait, once that is known': [
+  'standing orders: a kid with waiting requests gets none': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 says park 1 1;
       1 takes; 1 says waiting 1; come 3`,
   ],
-  'a stop serves what waits, and gives no standing order': [
+  'standing orders: none are given during a stop': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 2: unwatch, next 1 x 1; stop; 1 finishes: done 1 1; 1 accepts 1; turn;
       1 finishes: done 1 1; turn: order 1 x 1`,
   ],
-  'a kid that leaves answers 0, whenever that is': [
+  'standing orders: a draining kid may answer 0 at any time': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 1: unwatch, next 1 x 1; 1 says leaving tired: leaving 1 tired; 1 accepts 0;
       1 finishes: done 1 1; pass 2000: spawn 2; 1 dies: gone 1`,
   ],
-  'a kid that dies may have accepted for its standing order': [
+  'standing orders: count as unanswered when their kid dies': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 1: unwatch, next 1 x 1; 1 dies: lost 1 and 1 of 1, gone 1; kids`,
   ],
-  'a quick kid gets no standing order for what another idle kid is ordered': [
+  'standing orders: do not cover connections that another idle kid is ordered for': [
     { startKids: 2, maxKids: 2, slots: 4 },
     `
       up next; 2 takes; 2 finishes: done 2 1; come 1: order 2 x 1; 2 accepts 1;

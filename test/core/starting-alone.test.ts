@@ -1,4 +1,4 @@
-/** The first kid of a generation that starts alone, so that it can do what only one process may do; run with the others. */
+/** Tests that an app's first kid of a generation starts alone, for work such as a migration. */
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
@@ -16,13 +16,13 @@ function turns(scene: Scene): void {
   while (scene.turn().some(({ type }) => type === 'again'));
 }
 
-/** All kids that are not up yet come up. */
+/** Brings all pending kids up. */
 function come(scene: Scene): void {
   for (const kid of scene.those('pending')) scene.says(kid, 'idle 1')
   turns(scene)
 }
 
-t.test('in a reload the first new kid is alone, whatever reloadStep is', async (t) => {
+t.test('startsAlone: the first kid of a reload starts alone, whatever reloadStep is', async (t) => {
   const scene = begin(4, { reloadStep: 4 })
   come(scene)
   come(scene)
@@ -48,7 +48,7 @@ t.test('in a reload the first new kid is alone, whatever reloadStep is', async (
 })
 
 testRules({
-  'at the start the others wait for the first': [
+  'startsAlone: at startup, the other kids wait for the first': [
     { startKids: 4, maxKids: 4, leastKids: 4, startsAlone: true },
     `
       begin; turn: watch, spawn 1; kids: pending; pass 5000;
@@ -56,21 +56,21 @@ testRules({
       turn: spawn 3; turn: spawn 4;
       kids: idle, pending, pending, pending (and then start together)`,
   ],
-  'if the first dies, the next one is alone again, and the third decides': [
+  'startsAlone: each retry starts alone too, and the server gives up after three': [
     { startKids: 64, maxKids: 64, leastKids: 64, startsAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; kids: pending;
       2 dies: gone 2; turn: spawn 3; kids: pending; 3 dies: gone 3;
       turn: unwatch, closeListener, stopped`,
   ],
-  'one that comes up at last starts the whole pool': [
+  'startsAlone: the whole pool starts once a retry comes up': [
     { startKids: 4, maxKids: 4, leastKids: 4, startsAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
       turn: spawn 3; turn: spawn 4; turn: spawn 5; 3 says idle 1: up 3; 4 says idle 1: up 4;
       5 says idle 1: up 5; turn; kids: idle, idle, idle, idle`,
   ],
-  'a reload that fails leaves a pool that replaces its kids together': [
+  'startsAlone: after a failed reload, dead kids are replaced concurrently': [
     { startKids: 4, maxKids: 4, leastKids: 4, startsAlone: true },
     `
       begin; turn: watch, spawn 1; 1 says idle 1: up 1; turn: spawn 2; turn: spawn 3;
@@ -78,7 +78,7 @@ testRules({
       reload; turn: spawn 5; 5 dies: gone 5, reloadFailed 5; 1 dies: gone 1; 2 dies: gone 2;
       turn: spawn 6; turn: spawn 7; kids: idle, idle, pending, pending`,
   ],
-  'a pool on demand starts one for all who wait, until it is up': [
+  'startsAlone: an on-demand pool starts only one kid until that is up': [
     { startKids: 0, maxKids: 4, leastKids: 0, startsAlone: true },
     `
       begin; turn: watch; come 3: unwatch, spawn 1; turn; kids: pending; 1 says idle 1: up 1;

@@ -1,9 +1,12 @@
-/** Every line a kid can say in every state it can be in: what is lawful, and what kills; run with the other tests. */
+/** Tests every status line in every kid state: which are allowed, and which kill the kid. */
 
 import t from 'tap'
 import { names, ofType, Scene } from './scene.js'
 
-/** Scenes in which kid 1 is in a state; where it can be, it holds connections of order 1 and has order 2. */
+/**
+ * A scenario for each state of kid 1. Where possible, it holds connections of order 1 and has order
+ * 2 open.
+ */
 const stages: Record<string, () => Scene> = {
   pending: () => {
     const scene = new Scene()
@@ -37,7 +40,7 @@ const stages: Record<string, () => Scene> = {
   },
 }
 
-/** One kid of three slots that holds two connections of order 1. */
+/** One kid with three slots that holds two connections of order 1. */
 function holding(): Scene {
   const scene = Scene.ready({ startKids: 1, maxKids: 1, slots: 3 })
   scene.rush(2)
@@ -46,7 +49,7 @@ function holding(): Scene {
   return scene
 }
 
-/** The same with order 2 out for one more. */
+/** The same, with order 2 open for one more connection. */
 function ordered(): Scene {
   const scene = holding()
   scene.rush()
@@ -54,8 +57,8 @@ function ordered(): Scene {
 }
 
 /*
- * What comes of each line by state: the kid's next state, or `!` where the line kills it. The stage of the one that is
- * leaving has closed its listeners, so that EBADF is nobody's fault there.
+ * The result of each line in each state: the kid's next state, or `!` if the line kills it. In the
+ * `leaving` scenario the listeners are closed, so EBADF is not the kid's fault there.
  */
 const grid = `
                       pending  idle  ordered  late  busy  leaving
@@ -116,19 +119,19 @@ const columns = head.trim().split(/\s+/)
 for (const row of rows) {
   const line = row.slice(0, 22).trim()
   const cells = row.slice(22).trim().split(/\s+/)
-  t.test(`"${line}"`, async (t) => {
+  t.test(`status "${line}": has the expected result in every kid state`, async (t) => {
     for (const [column, state] of columns.entries()) {
       const then = cells[column]
       const scene = stages[state]?.()
       if (scene === undefined || then === undefined) throw new Error(`no ${state} for ${line}`)
-      t.equal(scene.does(1), state, 'the stage is set')
+      t.equal(scene.does(1), state, 'the scenario starts in the right state')
       const effects = scene.says(1, line)
       t.equal(scene.does(1), then === '!' ? 'killed' : then, `of a kid that is ${state}`)
       const reason = line.endsWith('EBADF') && scene.kid(1).order === undefined
       if (then === '!' && !reason) t.equal(ofType(effects, 'kill')[0]?.reason, 'protocol')
     }
     const scene = stages.killed?.()
-    t.strictSame(scene?.says(1, line), [], 'a killed kid is not listened to')
+    t.strictSame(scene?.says(1, line), [], 'the lines of a killed kid are ignored')
   })
 }
 
@@ -144,17 +147,17 @@ const details: [string, string, string][] = [
   ['idle', 'hello', '"hello" is not a valid protocol line'],
 ]
 for (const [state, line, detail] of details) {
-  t.test(`of "${line}" when ${state} the log says: ${detail}`, async (t) => {
+  t.test(`status "${line}" from a kid that is ${state}: is logged as: ${detail}`, async (t) => {
     const effects = stages[state]?.().says(1, line) ?? []
     t.strictSame(effects, [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
 }
 
-// The last number is that which a double cannot tell from the one before it.
+// As a double, the third number is indistinguishable from the second.
 for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '2e0', '0x2']) {
   for (const [state, stage] of Object.entries(stages)) {
     if (state === 'killed') continue
-    t.test(`an answer to order ${seq} of a kid that is ${state} kills it`, async (t) => {
+    t.test(`status: an answer to order ${seq} kills a kid that is ${state}`, async (t) => {
       const scene = stage()
       t.match(scene.says(1, `accepted ${seq} 0`), [{ type: 'kill', reason: 'protocol' }])
       t.match(scene.counters, { kills: { protocol: 1 } })
@@ -162,19 +165,19 @@ for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '
   }
 }
 
-t.test('leaving may be said once', async (t) => {
+t.test('status leaving: is allowed only once', async (t) => {
   const scene = holding()
   t.strictSame(scene.says(1, 'leaving tired'), [{ type: 'leaving', kid: 1, reason: 'tired' }])
   t.match(scene.says(1, 'leaving tired'), [{ type: 'kill', detail: 'sent leaving twice' }])
 })
 
-t.test('a kid that was told to leave may still say that it leaves', async (t) => {
+t.test('status leaving: is allowed after the kid was sent `leave`', async (t) => {
   const scene = stages.leaving?.()
   t.strictSame(names(scene?.says(1, 'leaving tired') ?? []), ['leaving'])
 })
 
 t.test(
-  'a kid that is told to leave before it is up may still come up, and goes on leaving',
+  'status idle: a kid that was sent `leave` while pending may come up, and keeps draining',
   async (t) => {
     const scene = new Scene()
     scene.turn()
@@ -186,13 +189,16 @@ t.test(
   },
 )
 
-t.test('a label is kept with its connections and told when they are lost', async (t) => {
-  const scene = holding()
-  scene.says(1, 'label 1 GET /slow')
-  t.match(scene.reaped(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
-})
+t.test(
+  'status label: is stored with its connections, and reported when they are lost',
+  async (t) => {
+    const scene = holding()
+    scene.says(1, 'label 1 GET /slow')
+    t.match(scene.reaped(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
+  },
+)
 
-t.test('asking for a shutdown is told and decides nothing', async (t) => {
+t.test('status shutdown: is reported, but does not stop the core', async (t) => {
   const scene = holding()
   t.strictSame(scene.says(1, 'shutdown graceful'), [
     { type: 'shutdownAsked', kid: 1, graceful: true },

@@ -1,11 +1,14 @@
-/** Kids that take more connections than they have slots: who is ordered, and what that means for the pool and for overload. */
+/**
+ * Tests kids that accept more connections than they have slots, and the effect on the pool and on
+ * overload.
+ */
 
 import t from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { testRules } from './rules.js'
 import { names, ofType, orders, Scene } from './scene.js'
 
-/** Two kids with two slots each, which are taken. */
+/** Two kids with two slots each, all taken. */
 function full(changes: Partial<CoreSettings> = {}): Scene {
   const scene = Scene.ready({ slots: 2, ...changes }, ' next clients pings more')
   scene.rush(4)
@@ -14,7 +17,7 @@ function full(changes: Partial<CoreSettings> = {}): Scene {
   return scene
 }
 
-t.test('connections beyond the slots are no overload, but a reason for another kid', async (t) => {
+t.test('overcommit: is not an overload, but causes a spawn', async (t) => {
   const scene = full({ leastKids: 0, maxKids: 3 })
   scene.rush(1)
   scene.answers(2, 1)
@@ -24,12 +27,12 @@ t.test('connections beyond the slots are no overload, but a reason for another k
   scene.answers(3, 2)
   scene.rush(1)
   scene.answers(3, 1)
-  t.same(names(scene.pass(500)), ['watch'], 'the pool is full, and nobody waits')
+  t.same(names(scene.pass(500)), ['watch'], 'the pool is full, and no client waits')
   t.equal(scene.state.overload.began, undefined)
 })
 
 testRules({
-  'if no kid has a free slot, each takes one connection more at a time': [
+  'overcommit: if no slot is free, each kid gets one more connection at a time': [
     { slots: 2 },
     `
       up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
@@ -38,14 +41,14 @@ testRules({
       2 accepts 1; 1 accepts 1;
       turn: order 1 x 1, order 2 x 1 (the one that holds less comes first)`,
   ],
-  'a kid with a free slot comes before all that have none': [
+  'overcommit: a kid with a free slot is preferred': [
     { slots: 2 },
     `
       up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
       2 accepts 2; turn: watch; 1 finishes: done 1 1; come 3: unwatch, order 1 x 1;
       1 accepts 1; turn: order 1 x 1, order 2 x 1`,
   ],
-  'a kid that computes gets no more, and the others do': [
+  'overcommit: a CPU-bound kid gets no more connections, and the others do': [
     { slots: 2 },
     `
       up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
@@ -53,14 +56,14 @@ testRules({
       pass 6: order 1 x 1 (its order is late); 1 accepts 1; come 1: order 1 x 1, spawn 3;
       1 accepts 1; come 1: order 1 x 1; 1 accepts 1; come 1: order 1 x 1; 1 accepts 1`,
   ],
-  'requests on kept connections may go beyond the slots': [
+  'overcommit: resumed connections may exceed the slots': [
     { slots: 2, leastKids: 0, maxKids: 3 },
     `
       up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
       2 accepts 2; turn: watch; 1 says park 2 2; come 2: unwatch, order 1 x 2; 1 accepts 2;
       1 says resume 2 2; turn: watch, spawn 3`,
   ],
-  'a kid without descriptors keeps its clients, and its listener rests': [
+  'overcommit: on EMFILE the kid keeps its clients, and the listener backs off': [
     { slots: 2 },
     `
       up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;

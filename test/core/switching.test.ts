@@ -1,4 +1,6 @@
-/** `reloadStep: 'all'`: all clients go to the new kids in one turn, or none; run with the others. */
+/**
+ * Tests `reloadStep: 'all'`: either all clients switch to the new kids in one turn, or none does.
+ */
 
 import t from 'tap'
 import { testRules } from './rules.js'
@@ -8,7 +10,7 @@ function turns(scene: Scene): void {
   while (scene.turn().some(({ type }) => type === 'again'));
 }
 
-/** A reload of so many kids that has begun. */
+/** A pool of `kids` kids whose reload has just begun. */
 function reloading(kids: number): Scene {
   const sizes = { startKids: kids, maxKids: kids, leastKids: kids, readyTimeout: 60_000 }
   const scene = Scene.ready({ ...sizes, reloadStep: 'all', pressure: true })
@@ -17,16 +19,19 @@ function reloading(kids: number): Scene {
   return scene
 }
 
-t.test('so it is if one that was ready dies or leaves while others start', async (t) => {
-  for (const end of ['dies', 'leaves']) {
-    const scene = reloading(2)
-    scene.says(3, 'idle 1')
-    if (end === 'leaves') scene.says(3, 'leaving tired')
-    t.equal(ofType(scene.reaped(3), 'reloadFailed').length, 1, end)
-  }
-})
+t.test(
+  'reloadStep all: fails if a ready kid dies or drains while others are starting',
+  async (t) => {
+    for (const end of ['dies', 'leaves']) {
+      const scene = reloading(2)
+      scene.says(3, 'idle 1')
+      if (end === 'leaves') scene.says(3, 'leaving tired')
+      t.equal(ofType(scene.reaped(3), 'reloadFailed').length, 1, end)
+    }
+  },
+)
 
-t.test('a stop, and a parked server, need no last kid', async (t) => {
+t.test('reloadStep all: a stop or park does not wait for the last new kid', async (t) => {
   for (const end of ['stop', 'park'] as const) {
     const scene = reloading(2)
     scene.says(3, 'idle 1')
@@ -37,7 +42,7 @@ t.test('a stop, and a parked server, need no last kid', async (t) => {
   }
 })
 
-t.test('another reload that waits gives no limit to who is ready', async (t) => {
+t.test('reloadStep all: a queued reload sets no timeout for kids that are ready', async (t) => {
   const scene = reloading(2)
   scene.says(3, 'idle 1')
   scene.feed({ type: 'hurry' })
@@ -46,7 +51,7 @@ t.test('another reload that waits gives no limit to who is ready', async (t) => 
 })
 
 testRules({
-  'until the last new kid is up the old ones serve, and a second later none does': [
+  'reloadStep all: old kids serve until a second after the last new kid is up': [
     { startKids: 3, maxKids: 3, leastKids: 3, reloadStep: 'all', pressure: true },
     `
       reload; turn: spawn 4; turn: spawn 5; turn: spawn 6;
@@ -58,14 +63,14 @@ testRules({
       pass 20: up 4, leaving 1 reload, leave 1, up 5, leaving 2 reload, leave 2, up 6, leaving 3 reload, leave 3, reloaded, unpark 2 stop (no client goes on with the old release);
       come 3: unwatch, order 6 x 1, order 5 x 1, order 4 x 1`,
   ],
-  'if the last one fails, the whole reload is taken back': [
+  'reloadStep all: the whole reload is rolled back if the last kid fails': [
     { startKids: 3, maxKids: 3, leastKids: 3, reloadStep: 'all', pressure: true },
     `
       reload; turn: spawn 4; turn: spawn 5; turn: spawn 6; 4 says idle 1; 5 says idle 1;
       6 dies: gone 6, kill 4 for failed reload, kill 5 for failed reload, reloadFailed 6;
       turn; kids: idle, idle, idle, killed, killed`,
   ],
-  'who is ready says nothing else': [
+  'reloadStep all: a second `idle` from a ready kid is a protocol violation': [
     { startKids: 2, maxKids: 2, leastKids: 2, reloadStep: 'all', pressure: true },
     'reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 3 says idle 1: kill 3 for protocol',
   ],

@@ -1,4 +1,4 @@
-/** The verdict on a new release, and the statistical test behind it. */
+/** Tests the verdict on a new release, and the statistical test behind it. */
 
 import { test } from 'tap'
 import { fisherExact } from '../../src/core/canary/fisher.js'
@@ -58,20 +58,32 @@ test('judgeRelease: thresholds', async (t) => {
     ['19 good responses', of(0, 19), of(0, 19), {}, 'wait'],
     ['20 good responses', of(0, 20), of(0, 19), {}, 'pass'],
     ['3 s without a response', of(0, 0), of(0, 9), { ageMs: 3_000 }, 'pass'],
-    ['no traffic any more', of(0, 0), of(0, 0), { isQuiet: true }, 'pass'],
+    ['no more traffic', of(0, 0), of(0, 0), { isQuiet: true }, 'pass'],
     ['10 of 10 against 0 of 7', of(10, 10), of(0, 7), {}, 'status500'],
     ['10 of 10 against 0 of 6', of(10, 10), of(0, 6), {}, 'wait'],
     ['9 of 9 after 3 s', of(9, 9), of(0, 500), { ageMs: 3_000 }, 'pass'],
-    ['exactly half', of(30, 60), of(0, 500), {}, 'pass'],
-    ['most, despite many good ones', of(300, 500), of(0, 500), {}, 'status500'],
-    ['as bad as the old one', of(90, 90), of(90, 90), { ageMs: 3_000 }, 'pass'],
+    ['exactly half are 500', of(30, 60), of(0, 500), {}, 'pass'],
+    ['most are 500, despite many good responses', of(300, 500), of(0, 500), {}, 'status500'],
+    ['as bad as the old release', of(90, 90), of(90, 90), { ageMs: 3_000 }, 'pass'],
     ['502 in the default check', of(0, 20, { errors: 20 }), of(0, 20), {}, 'pass'],
     ['one crash', of(0, 0, { crashes: 1 }), of(0, 9), { ...crashed, ageMs: 9_000 }, 'wait'],
     ['two crashes', of(0, 0, { crashes: 2 }), of(0, 0), crashed, 'crashes'],
-    ['both crash', of(0, 9, { crashes: 2 }), of(0, 9, { crashes: 1 }), crashed, 'pass'],
-    ['the old one rarely', of(0, 0, { crashes: 2 }), of(0, 99, { crashes: 1 }), crashed, 'crashes'],
-    ['a canary before its time', of(0, 900), of(0, 900), long, 'wait'],
-    ['a canary at its time', of(0, 900), of(0, 900), { ...long, ageMs: 600_000 }, 'pass'],
+    ['both releases crash', of(0, 9, { crashes: 2 }), of(0, 9, { crashes: 1 }), crashed, 'pass'],
+    [
+      'the old release crashes only rarely',
+      of(0, 0, { crashes: 2 }),
+      of(0, 99, { crashes: 1 }),
+      crashed,
+      'crashes',
+    ],
+    ['a canary before its duration is over', of(0, 900), of(0, 900), long, 'wait'],
+    [
+      'a canary at the end of its duration',
+      of(0, 900),
+      of(0, 900),
+      { ...long, ageMs: 600_000 },
+      'pass',
+    ],
     ['a canary with 5 % against 0.1 %', of(25, 500), of(2, 2_000), long, 'errorRate'],
     ['a canary that answers 502', of(0, 500, { errors: 25 }), of(2, 2_000), long, 'errorRate'],
     ['a canary with 9 errors', of(9, 9), of(0, 9_000), long, 'wait'],
@@ -83,7 +95,9 @@ test('judgeRelease: thresholds', async (t) => {
   }
 })
 
-/** Sends requests to both releases in turn until there is a verdict, which is asked after each. */
+/**
+ * Sends requests to both releases alternately, and checks after each pair until there is a verdict.
+ */
 function tryRelease(
   random: () => number,
   rates: { fresh: number; old: number },
