@@ -1,4 +1,4 @@
-/** Makes the text of docs/api.md from the doc comments of what the package exports; used by docs.test.ts. */
+/** Generates docs/api.md from the doc comments of the package's exports. Used by docs.test.ts. */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,9 +7,9 @@ import { exitCodes } from '../../src/errors.js'
 import { type Declared, isHidden, Sources } from './exports.js'
 import { table, wrapped } from './text.js'
 
-/** Types whose members the page lists, in this order. Of other types it has only the names. */
+/** The types whose members the page lists, in this order. Other types are only named. */
 const listed: readonly string[] = ['Preforker', 'Kid', 'Counters']
-/** How many sentences of a doc comment the page has. */
+/** How many sentences of each doc comment the page includes. */
 const sentences = 2
 
 const intro = `
@@ -26,7 +26,7 @@ const errorsIntro = `
 
 `
 
-/** The page. Throws Error if an export or one of its members has no doc comment. */
+/** Generates the page. Throws if an export or one of its members has no doc comment. */
 export function apiDoc(root: string): string {
   const sources = new Sources(root)
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -51,7 +51,7 @@ function entryDoc(sources: Sources, entry: string, exported: readonly Declared[]
   const values = others.filter(({ node }) => !isType(node))
   const types = others.filter(({ node }) => isType(node))
   for (const each of types) {
-    // Editors show them.
+    // These comments are not on the page, but must exist because editors show them.
     const members = ts.isInterfaceDeclaration(each.node) ? [each.node, ...each.node.members] : []
     for (const member of members) docOf(each, member)
   }
@@ -70,12 +70,12 @@ function isType(node: ts.Node): boolean {
   return ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node)
 }
 
-/** How a function is called; of a class, the name. */
+/** The signature of a function, or the name of a class. */
 function headOf({ name, node }: Declared): string {
   return ts.isClassDeclaration(node) ? `class ${name}` : signatureOf(node)
 }
 
-/** A class or an interface, with what its users may use. */
+/** Documents a class or interface and its public members. */
 function membersDoc(sources: Sources, declared: Declared): string {
   const { members } = declared.node as ts.ClassDeclaration | ts.InterfaceDeclaration
   const items = [...members, ...sources.addedTo(declared.name)]
@@ -88,7 +88,7 @@ function eventsDoc(sources: Sources, declared: Declared): string {
   const { members } = declared.node as ts.InterfaceDeclaration
   const rows = [...members, ...sources.addedTo(declared.name)].map((member) => {
     const [, name = '', told = ''] = /^(\w+): \[ ?(.*?),? ?\]$/.exec(signatureOf(member)) ?? []
-    // Their types are in the editor.
+    // List only the field names; editors show their types.
     const names = told.startsWith('{') ? [...told.matchAll(/(\w+):/g)].map(([, each]) => each) : []
     return [`\`${name}\``, names.map((each) => `\`${each}\``).join(', '), docOf(declared, member)]
   })
@@ -104,7 +104,7 @@ function errorsDoc(errors: readonly Declared[]): string {
   return `${errorsIntro}${table(['class', '`exitCode`', 'whose fault'], rows)}`
 }
 
-/** How a doc comment begins. */
+/** The first sentences of a declaration's doc comment. */
 function docOf({ name, path, node }: Declared, member: ts.Node = node): string {
   const doc = (member as { jsDoc?: ts.JSDoc[] }).jsDoc?.at(-1)
   const text = ts.getTextOfJSDocComment(doc?.comment)
@@ -118,7 +118,10 @@ function docOf({ name, path, node }: Declared, member: ts.Node = node): string {
     .replaceAll(/docs\/(\w+\.md)/g, '[$1]($1)')
 }
 
-/** A declaration as it is written, without its body and without words that mean nothing to who uses it. */
+/**
+ * The source text of a declaration, without its body and without modifiers that do not matter to
+ * callers.
+ */
 function signatureOf(node: ts.Node): string {
   const { body } = node as { body?: ts.Node }
   const short = node

@@ -1,4 +1,7 @@
-/** Every command on a page: each block is run as it stands there, in a folder with the files of the page. */
+/**
+ * Runs every shell command block in the docs as written, in a folder that contains the page's
+ * example files.
+ */
 
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,13 +11,16 @@ import { within } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { pages, root } from './pages.js'
 
-/** How many blocks run at once, and how long one may take, in milliseconds. */
+/** How many blocks run concurrently. */
 const atOnce = 3
 const patience = 60_000
 
-/** Why the blocks that begin like this are not run. All others are. */
+/**
+ * Blocks whose first line matches one of these patterns are skipped for the given reason. All
+ * others are run.
+ */
 const notRun: readonly [beginning: RegExp, why: string][] = [
-  // What is shown, not typed.
+  // Sample output and file contents, not commands.
   [
     /^(# configuration file|# HELP|kids cannot|killed kid|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
     'this is printed',
@@ -23,7 +29,7 @@ const notRun: readonly [beginning: RegExp, why: string][] = [
     /^(FROM|containers:|\[\w+\]$|\/var\/log|upstream|backend|8000 stream|readinessProbe)/,
     'of another program',
   ],
-  // What cannot be typed here.
+  // Commands that cannot run in this test.
   [/^(npm install|npm pkg|npm init)/, 'asks the registry, or changes this package'],
   [/^(npm (ci|run|test)|npx tap|node src\/|\.ci\/run)/, 'the work on this repository itself'],
   [/^(systemctl|systemd-socket-activate)/, 'needs systemd; examples.test.ts tries the units'],
@@ -34,7 +40,7 @@ const notRun: readonly [beginning: RegExp, why: string][] = [
   [/^preforkd .*--inspect-kids$/, 'debugging.test.ts connects to a debugger'],
   [/^preforkd .*--tls-cert/, 'needs a certificate; tls.test.ts makes some'],
   [/^preforkd .*--user/, 'needs root, and a folder that this user may read; see test/system'],
-  // What takes long and has tests of its own.
+  // Slow commands that have their own tests.
   [
     /^(\$ |npx )?preforkd (herd|conform|simulate)/,
     'tests of the lab, of conform and of simulate run it',
@@ -54,7 +60,7 @@ interface Block {
   readonly text: string
 }
 
-/** The indented blocks of a page. */
+/** The indented code blocks of a page. */
 function blocksOf(page: string): Block[] {
   const prose = readFileSync(join(root, page), 'utf8').replaceAll(/^```.*?^```$/gms, '')
   const indented = /(?<=^\n)(?: {4}.*\n|\n(?= {4}))+/gm
@@ -64,7 +70,7 @@ function blocksOf(page: string): Block[] {
   }))
 }
 
-/** The files that a page and the README name, by their names. */
+/** The example files that are marked in a page, the README or the protocol page, by file name. */
 function filesOf(page: string): Map<string, string> {
   const text = ['README.md', 'docs/protocol.md', page].map((each) =>
     readFileSync(join(root, each), 'utf8'),
@@ -73,7 +79,7 @@ function filesOf(page: string): Map<string, string> {
   return new Map([...text.join('\n').matchAll(marked)].map(([, name = '', it = '']) => [name, it]))
 }
 
-/** Makes a folder in which a reader of the page could be, with preforkd installed. */
+/** Creates a project folder like a reader's, with preforkd installed. */
 function folderFor(t: Test, page: string): string {
   const folder = shortDirectory(t)
   const srv = join(folder, 'srv')
@@ -83,7 +89,7 @@ function folderFor(t: Test, page: string): string {
   for (const name of ['express', 'prom-client']) {
     symlinkSync(join(root, 'node_modules', name), join(srv, 'node_modules', name))
   }
-  // It loads all that it is told to, in a kid, but takes no port.
+  // A wrapper that adds --check, so that the command loads everything in a kid but binds no port.
   const command = join(srv, 'node_modules/.bin/preforkd')
   const main = JSON.stringify(join(root, 'dist/cli/main.js'))
   writeFileSync(
@@ -115,9 +121,9 @@ function folderFor(t: Test, page: string): string {
 async function run(t: Test, { page, text }: Block): Promise<string> {
   const folder = folderFor(t, page)
   const srv = join(folder, 'srv')
-  // Where the page says /srv, it is ours.
+  // Redirect absolute paths such as /srv into the temporary folder.
   const moved = text.replaceAll(/(?<![\w.])\/(srv|etc|run|var)\//g, `${folder}/$1/`)
-  // Whatever still has the output of the shell at its end would be waited for.
+  // Redirect the output of the background process, or the test would wait for it to close.
   const script = `set -e\nsleep 1000 > /dev/null 2>&1 & PID=$!\ntrap 'kill "$PID" 2> /dev/null || true' EXIT\n${moved}`
   const env = {
     ...process.env,
@@ -129,7 +135,7 @@ async function run(t: Test, { page, text }: Block): Promise<string> {
   return code === 0 ? 'runs' : `${code}: ${shell.stdout}${shell.stderr}`
 }
 
-t.test('each block of commands runs as it is written', async (t) => {
+t.test('docs: every shell command block runs as written', async (t) => {
   const blocks = pages.flatMap(blocksOf)
   const used = new Set<RegExp>()
   const firstLine = ({ text }: Block) => text.split('\n', 1)[0] ?? ''

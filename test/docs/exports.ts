@@ -1,13 +1,16 @@
-/** Finds what the package exports and where it is declared, from the syntax alone: types are not checked, so it is quick. */
+/**
+ * Finds the package's exports and their declarations. It only parses and does not type-check, which
+ * keeps it fast.
+ */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import ts from 'typescript'
 
-/** A name with the statement that declares it. */
+/** An exported name and the statement that declares it. */
 export interface Declared {
   readonly name: string
-  /** Of the file, from the root of the package. */
+  /** The declaring file, relative to the package root. */
   readonly path: string
   readonly node: ts.DeclarationStatement
 }
@@ -20,7 +23,7 @@ export class Sources {
     this.#root = root
   }
 
-  /** All that a file exports, in its order; it may have it from other files. */
+  /** The exports of a file in source order, following re-exports. */
   exportsOf(path: string): Declared[] {
     return this.#file(path).statements.flatMap((statement) => {
       if (!ts.isExportDeclaration(statement) || !statement.exportClause) return []
@@ -29,7 +32,7 @@ export class Sources {
     })
   }
 
-  /** The members that features add to a type, by a declaration for its module. */
+  /** The members that features add to a type through module augmentation. */
   addedTo(name: string): ts.Node[] {
     const features = readdirSync(join(this.#root, 'src/features'), { recursive: true }) as string[]
     return features
@@ -57,7 +60,7 @@ export class Sources {
     return declared
   }
 
-  /** Where a name is declared that a file has: itself, or by an import or export from another of our files. */
+  /** Finds the declaration of a name in a file, following relative imports and re-exports. */
   #lookUp(name: string, path: string): Declared | undefined {
     for (const statement of this.#file(path).statements) {
       if (nameOf(statement) === name)
@@ -82,7 +85,7 @@ export class Sources {
   }
 }
 
-/** Whether only preforkd itself uses a member. */
+/** Whether a member is private, a constructor, or tagged as internal. */
 export function isHidden(node: ts.Node): boolean {
   const { name } = node as { name?: ts.Node }
   if (name !== undefined && ts.isPrivateIdentifier(name)) return true

@@ -1,4 +1,4 @@
-/** Where the documentation is. */
+/** Lists the documentation pages. */
 
 import { readdirSync } from 'node:fs'
 import { join, relative } from 'node:path'
@@ -13,7 +13,7 @@ function pagesIn(folder: string): string[] {
     .sort()
 }
 
-/** The pages of the manual, as paths from the root: `docs/http.md`. */
+/** The manual's pages, relative to the project root, such as `docs/http.md`. */
 export const manual: readonly string[] = pagesIn('docs')
 
 /** All pages for users and developers. */

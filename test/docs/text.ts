@@ -1,6 +1,6 @@
-/** Pieces of Markdown for the pages that are made from the source. */
+/** Markdown formatting for the generated docs. */
 
-/** A table in columns, as the formatter would have it. */
+/** Formats a table with aligned columns, as a Markdown formatter would. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const cells = [head, ...rows].map((row) =>
     row.map((cell) => cell.replaceAll(/\s+/g, ' ').replaceAll('|', '\\|')),
@@ -12,10 +12,13 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [first, line(widths.map((width) => '-'.repeat(width))), ...rest].join('')
 }
 
-/** Words that stay in one line: code, and what at the beginning of a line would begin a list or a heading. */
+/**
+ * Units that must not be split across lines: inline code, and a word followed by a token that would
+ * start a list or heading.
+ */
 const words = /(?:`[^`]{1,70}`|\S)+(?:\s+(?:[-+*#]|\d+\.)(?=\s))*/g
 
-/** A text in lines of at most 80 columns, with its paragraphs. `bullet` makes it an item of a list. */
+/** Wraps text at 80 columns and keeps its paragraphs. `bullet` makes it a list item. */
 export function wrapped(text: string, bullet = ''): string {
   const indent = ' '.repeat(bullet.length)
   const paragraphs = text.split(/\n\s*\n/).map((paragraph) => {
