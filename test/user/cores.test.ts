@@ -1,4 +1,4 @@
-/** What excuses a wait in the test of users. */
+/** Tests the CPU monitor, which excuses waits in the end-to-end user test. */
 
 import { test } from 'tap'
 import { now } from '../clients/http.js'
@@ -6,7 +6,7 @@ import { hold } from '../harness/processes.js'
 import { Started } from '../harness/started.js'
 import { Cores } from './cores.js'
 
-test('it knows the time since its last look too: on a busy machine that may be seconds', async (t) => {
+test('CpuMonitor: includes the time since its last sample, which may be seconds on a busy machine', async (t) => {
   const cores = new Cores()
   const busy = new Started([process.execPath, '-e', 'console.log("spins"); for (;;);'])
   t.teardown(async () => {
@@ -15,7 +15,7 @@ test('it knows the time since its last look too: on a busy machine that may be s
   })
   await busy.prints('spins')
   cores.watch(busy.pid)
-  // No timer comes meanwhile.
+  // No timer fires while the event loop is blocked.
   const from = now()
   hold(20)
   t.match(cores.didOf(busy.pid, from, now()), /ran for [1-9]/)

@@ -1,18 +1,21 @@
-/** Knows when the machine had no core for a process that wanted one. This time is nobody's fault. */
+/** Records when processes were waiting for a CPU. That time is not the server's fault. */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { now } from '../clients/http.js'
 import { fairNow } from '../harness/fair-time.js'
 import { lookAt } from '../harness/processes.js'
 
-/** How often, in milliseconds, to look at most. */
+/** The minimum time between two samples. */
 const beat = 40
-/** How often, in milliseconds, this process sees whether it comes too late itself. */
+/** How often this process measures its own event loop delay. */
 const ownBeat = 10
-/** Looks take this part of the time at most: on a busy machine the users need the core more. */
+/**
+ * The maximum fraction of the time spent on sampling, because on a busy machine the clients need
+ * the CPU.
+ */
 const share = 0.05
 
-/** Totals over time, such as how long a process had waited when it was looked at. In milliseconds. */
+/** A cumulative time series in milliseconds, such as how long a process has waited in total. */
 interface Course {
   readonly at: number[]
   readonly total: number[]
@@ -23,7 +26,7 @@ const courseFrom = (time: number): Course => ({ at: [time], total: [0] })
 interface Watched {
   readonly waited: Course
   readonly ran: Course
-  /** The same of each thread. They may end, and their time still counts. */
+  /** The totals of each thread, kept because its time still counts after it has ended. */
   readonly threads: Map<string, Times>
 }
 
@@ -32,25 +35,31 @@ type Times = [ran: number, waited: number]
 export class Cores {
   readonly #processes = new Map<number, Watched>()
   #lastLook = now()
-  /** While this process computes for one user, others wait for it, and not for a server. */
+  /**
+   * This process's own delay: while it works for one client, the others wait for it and not for the
+   * server.
+   */
   readonly #own = courseFrom(now())
   readonly #ownTimer = setInterval(() => {
     const at = now()
     add(this.#own, at, Math.max(0, at - (this.#own.at.at(-1) ?? at) - ownBeat))
   }, ownBeat)
   /**
-   * For how long everybody has waited for others. A process may also wait for one that is not known here, such as one that is
-   * just being started.
+   * The delay caused by the load of the whole machine. A process may also be waiting for one that
+   * is not watched, such as one that is just starting.
    */
   readonly #machine = courseFrom(now())
   #lastFair = fairNow()
-  /** For how long the host of this virtual machine has had one of its cores. Whoever ran on it has not waited, says the kernel. */
+  /**
+   * Steal time, in which the hypervisor took a CPU away. The kernel does not count that as run
+   * queue wait.
+   */
   readonly #host = courseFrom(now())
   #lastStolen = stolen()
   #timer = setTimeout(() => this.#lookOn(), beat)
   readonly #watched = new Set<number>()
 
-  /** Watches a process and its children from now on, until they have ended. */
+  /** Watches a process and its children until they exit. */
   watch(pid: number): void {
     this.#watched.add(pid)
   }
@@ -60,14 +69,17 @@ export class Cores {
     clearInterval(this.#ownTimer)
   }
 
-  /** For how long between two times the processes were held up, all together. */
+  /** For how long these processes together were delayed between two times. */
   lacked(from: number, to: number, pids: readonly number[]): number {
     this.#knowUntil(to)
     const own = pids.reduce((sum, pid) => sum + between(this.#waitsOf(pid), from, to), 0)
     return Math.max(own, between(this.#machine, from, to)) + between(this.#host, from, to)
   }
 
-  /** What a process did between two times, in words: was it late itself, or was the machine? */
+  /**
+   * Describes a process's run and wait time between two times, to show whether it or the machine
+   * was slow.
+   */
   didOf(pid: number, from: number, to: number): string {
     this.#knowUntil(to)
     const [ran, waited] = [this.#processes.get(pid)?.ran, this.#waitsOf(pid)].map((course) =>
@@ -76,7 +88,7 @@ export class Cores {
     return `process ${pid} ran for ${ran} ms and had no core for ${waited} ms`
   }
 
-  /** On a busy machine the last look may be seconds ago. */
+  /** Samples again if needed, because on a busy machine the last sample may be seconds old. */
   #knowUntil(time: number): void {
     if (this.#lastLook < time) this.#look()
   }
@@ -102,7 +114,7 @@ export class Cores {
     this.#lastStolen = stolen()
     add(this.#host, at, Math.max(0, ...this.#lastStolen.map((time, i) => time - (before[i] ?? 0))))
     for (const pid of this.#watched) {
-      // It may have begun since the last look.
+      // The process may have started since the last sample.
       const watched = this.#processes.get(pid) ?? {
         waited: courseFrom(last),
         ran: courseFrom(last),
@@ -111,7 +123,8 @@ export class Cores {
       this.#processes.set(pid, watched)
       const more = timesMore(pid, watched.threads)
       if (more === undefined) {
-        // Nobody knows any more how long it had waited since the last look, which on a busy machine is a while ago.
+        // The process has exited, so its wait since the last sample is unknown. Count the whole
+        // interval.
         add(watched.waited, at, at - last)
         this.#watched.delete(pid)
         continue
@@ -123,7 +136,7 @@ export class Cores {
   }
 }
 
-/** Only where something changes; the last look counts too. */
+/** Appends a sample. A run of equal totals keeps only its first and last point. */
 function add({ at, total }: Course, time: number, more: number): void {
   const count = at.length
   const sum = (total[count - 1] ?? 0) + more
@@ -142,7 +155,7 @@ function between(course: Course | undefined, from: number, to: number): number {
   return Math.max(0, (total[after] ?? 0) - (total[before] ?? 0))
 }
 
-/** The first of the times, which are in order, that is not before this one. */
+/** Binary search: the index of the first time that is not before `time`. */
 function firstFrom(times: readonly number[], time: number): number {
   let low = 0
   let high = times.length
@@ -155,8 +168,9 @@ function firstFrom(times: readonly number[], time: number): number {
 }
 
 /**
- * For how many milliseconds more the threads of a process ran, and were ready to run but did not; undefined once it has ended. The
- * main thread waits for others, for example when it reads a file.
+ * The run time and run queue wait of a process's threads since the last call, in milliseconds;
+ * undefined once it has exited. All threads count, because the main thread waits for others, as
+ * when it reads a file.
  */
 function timesMore(pid: number, threads: Map<string, Times>): Times | undefined {
   const more: Times = [0, 0]
@@ -168,13 +182,13 @@ function timesMore(pid: number, threads: Map<string, Times>): Times | undefined 
       threads.set(thread, times)
     }
   } catch {
-    // A thread has just ended, or all have.
+    // A thread has just ended, or the whole process has.
     if (lookAt(pid) === undefined) return undefined
   }
   return more
 }
 
-/** For each core, in milliseconds since the machine started: `steal` of proc(5). */
+/** The steal time of each CPU since boot, in milliseconds: see proc(5). */
 function stolen(): number[] {
   const lines = readFileSync('/proc/stat', 'latin1').matchAll(/^cpu\d+(?: \d+){7} (\d+)/gm)
   return [...lines].map(([, ticks]) => Number(ticks) * 10)

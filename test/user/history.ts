@@ -1,4 +1,7 @@
-/** What has happened to a server and its kids, by the notes of its apps, its owner and its users. */
+/**
+ * Reconstructs what happened to a server and its kids, from the records of the apps, the operator
+ * and the clients.
+ */
 
 import type { Ledger } from '../clients/ledger.js'
 import { type Accepted, Journal, type KidLife } from './journal.js'
@@ -7,9 +10,9 @@ import type { Server } from './server.js'
 import type { Span } from './spans.js'
 import type { Visit, Visited } from './visits.js'
 
-/** A kid may need so many milliseconds after its code has run until it can accept. */
+/** How long after its code has run a kid may need before it can accept. */
 const upWithin = 500
-/** A kid that is started for one that has died is an old one too if a reload begins so soon. In milliseconds. */
+/** The replacement of a dead kid also counts as old if a reload begins within this time. */
 const soon = 3_000
 
 export class History {
@@ -17,17 +20,17 @@ export class History {
   readonly server: Server
   readonly visits: readonly Visited[]
   readonly journal: Journal
-  /** When kids died that did not leave, by pid. */
+  /** When kids died unexpectedly, by pid. */
   readonly deaths = new Map<number, number>()
-  /** Kids, and from when to when each certainly took connections. */
+  /** Each kid, with the period in which it was certainly accepting connections. */
   readonly available: readonly (readonly [kid: KidLife, span: Span])[]
-  /** Those on each connection of a client, in order. */
+  /** The requests on each client connection, in order. */
   readonly byConnection = new Map<number, Visited[]>()
 
-  /** When each was sent, by id. */
+  /** When each request was sent, by ID. */
   readonly #sent = new Map<number, number>()
 
-  /** `until` is the end of everything. */
+  /** `until` is the end of the test run. */
   constructor(pool: Pool, server: Server, ledger: Ledger<Visit>, until: number) {
     this.pool = pool
     this.server = server
@@ -50,7 +53,7 @@ export class History {
     this.available = kids.map((kid) => [kid, this.#takes(kid, until)])
   }
 
-  /** Which kid has accepted the connection of a visit, and when; undefined if its app never knew of it. */
+  /** Which kid accepted a request's connection, and when; undefined if the app never saw it. */
   acceptedOf({ told, sentAt, endedAt = Number.POSITIVE_INFINITY }: Visited): Accepted | undefined {
     const { answer, port } = told
     if (answer === undefined) return this.journal.acceptedFrom(port, 0, sentAt)
@@ -58,13 +61,13 @@ export class History {
     return this.journal.acceptedFrom(port, opened ?? sentAt, endedAt)
   }
 
-  /** The others on the same connection. */
+  /** The other requests on the same connection. */
   othersWith(told: Visit): Visit[] {
     const all = this.byConnection.get(told.answer?.connection ?? 0) ?? []
     return all.flatMap((other) => (other.told === told ? [] : other.told))
   }
 
-  /** How many requests came later, and were begun earlier by the same kid. */
+  /** How many requests were sent later, but started earlier by the same kid. */
   overtakersOf({ told, sentAt }: Visited): number {
     const { served, kids } = this.journal
     const own = served.get(told.id)
@@ -78,12 +81,12 @@ export class History {
     return count
   }
 
-  /** When the kid of a visit died, if it did. */
+  /** When the kid that accepted a request died, if it did. */
   deathOf(visited: Visited): number | undefined {
     return this.deaths.get(this.acceptedOf(visited)?.pid ?? 0)
   }
 
-  /** When connections held slots, by pid. */
+  /** When connections occupied slots, by pid. */
   #holds(until: number): Map<number, Span[]> {
     const holds = new Map<number, Span[]>()
     const hold = (pid: number, from: number, to = this.deaths.get(pid) ?? until) =>
@@ -95,13 +98,16 @@ export class History {
     }
     for (const { told } of this.visits) {
       const served = this.journal.served.get(told.id)
-      // What is pipelined shares the slot of the one before.
+      // A pipelined request shares the slot of the previous one.
       if (served !== undefined && !told.pipelined) hold(served.pid, served.begins, served.ends)
     }
     return holds
   }
 
-  /** A reload may let a kid go that was born before. Then only what it accepts shows that it has not left yet. */
+  /**
+   * The period in which a kid certainly accepted. A reload may drain an older kid, and then only
+   * its accepts show that it is still serving.
+   */
   #takes({ pid, bornAt, upAt, lastAccept }: KidLife, until: number): Span {
     const isOld = ([from, to]: Span) =>
       bornAt < from ||

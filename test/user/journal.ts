@@ -1,15 +1,18 @@
-/** What the apps have noted: when each kid lived, blocked, and was full, and when it served whom. */
+/**
+ * Parses the apps' journal: when each kid was alive, blocked or full, and when it served each
+ * request.
+ */
 
 import { readFileSync } from 'node:fs'
 import { joined, type Span, whereAtLeast } from './spans.js'
 
-/** What an app has noted of a request. Each is undefined if it never came to that. */
+/** The journal's timestamps for one request. A stage that was not reached is undefined. */
 export interface Served {
   readonly pid: number
-  /** How many the kid had begun before. */
+  /** How many requests the kid had started before this one. */
   readonly place: number
   begins: number
-  /** It has all that the client has sent. */
+  /** When the whole request body had arrived. */
   works?: number
   answers?: number
   ends?: number
@@ -25,16 +28,16 @@ export interface Accepted {
 export class KidLife {
   readonly pid: number
   bornAt = 0
-  /** From when on it may accept. */
+  /** When the kid became able to accept. */
   upAt = Number.POSITIVE_INFINITY
   lastAccept = 0
-  /** The app has ended the process. */
+  /** When the app called process.exit(). */
   exitsAt: number | undefined
-  /** The requests that it has begun, in order. */
+  /** The IDs of the requests that the kid has started, in order. */
   readonly begun: number[] = []
-  /** When it served nobody else, because it blocked. */
+  /** The periods in which its event loop was blocked. */
   blocked: Span[] = []
-  /** When it could take nobody more: it blocked, or every slot was taken. */
+  /** The periods in which it had no capacity: it was blocked, or every slot was taken. */
   busy: Span[] = []
 
   constructor(pid: number) {
@@ -45,10 +48,10 @@ export class KidLife {
 export class Journal {
   readonly kids = new Map<number, KidLife>()
   readonly served = new Map<number, Served>()
-  /** By the port of the client, in order. */
+  /** The accepted connections by client port, in order. */
   readonly accepted = new Map<number, Accepted[]>()
 
-  /** `until` is the end of whatever has none. */
+  /** `until` ends the periods that are still open. */
   constructor(file: string, until: number) {
     const blocks = new Map<number, number>()
     for (const line of readFileSync(file, 'latin1').split('\n')) {
@@ -96,7 +99,7 @@ export class Journal {
     } else if (served !== undefined) served[what as 'works' | 'answers' | 'ends'] = at
   }
 
-  /** Which kid has accepted the connection from a port that lived between two times. */
+  /** The accept of the connection from a client port, between two times. */
   acceptedFrom(port: number, from: number, to: number): Accepted | undefined {
     return this.accepted
       .get(port)
@@ -104,7 +107,7 @@ export class Journal {
       .at(-1)
   }
 
-  /** Works out when kids were busy. `holds` are the spans in which connections held their slots. */
+  /** Computes when kids were busy. `holds` are the periods in which connections occupied slots. */
   fill(slots: number, holds: ReadonlyMap<number, readonly Span[]>): void {
     for (const kid of this.kids.values()) {
       kid.blocked = joined(kid.blocked)

@@ -1,4 +1,7 @@
-/** Gives each loss its reason, and sees that the server has counted what its users saw. */
+/**
+ * Assigns a reason to each lost request, and checks that the server's counters match what the
+ * clients saw.
+ */
 
 import type { StatusCounters } from 'preforkd'
 import { type Ledger, twice } from '../clients/ledger.js'
@@ -9,7 +12,7 @@ import type { Visit, Visited } from './visits.js'
 const byDeath = 'its kid had died'
 const unseen = 'a kid died before its app knew of the connection'
 
-/** Only a death explains a loss; a reload loses nothing. */
+/** Explains the losses. A kid's death may lose requests, but a reload must not. */
 export function explain(history: History, ledger: Ledger<Visit>): void {
   const { pool, deaths, journal } = history
   const explained = (reason: string, isSo: (visited: Visited) => boolean) =>
@@ -21,7 +24,7 @@ export function explain(history: History, ledger: Ledger<Visit>): void {
   const nearDeath = ({ sentAt, endedAt = 0 }: Visited) =>
     [...deaths.values()].some((at) => at >= sentAt && at <= endedAt)
   explained(unseen, (visited) => history.acceptedOf(visited) === undefined && nearDeath(visited))
-  // HTTP wants the client to repeat it.
+  // HTTP requires the client to retry such a request.
   explained(
     'the answer before it was the last of its connection',
     ({ told }) =>
@@ -35,7 +38,10 @@ export function explain(history: History, ledger: Ledger<Visit>): void {
   )
 }
 
-/** What does not add up, a sentence each. `connections` is how many users have made. */
+/**
+ * Returns a message for each counter that does not add up. `connections` is how many the clients
+ * opened.
+ */
 export function sums(
   { journal, visits }: History,
   counters: StatusCounters,

@@ -1,4 +1,7 @@
-/** The users on their own, for as long as you like: `tsx test/user/main.ts SECONDS [POOL]`. SEED repeats a run. */
+/**
+ * Runs the user test standalone for any duration: `tsx test/user/main.ts SECONDS [POOL]`. Set SEED
+ * to repeat a run.
+ */
 
 import { seedOfRun } from '../faults/run-row.js'
 import { pools } from './pools.js'

@@ -1,4 +1,4 @@
-/** The servers that users visit: pools so small that clients have to wait. */
+/** The servers under test, with pools so small that clients have to wait. */
 
 import { fileURLToPath } from 'node:url'
 
@@ -9,7 +9,7 @@ export interface Pool {
   readonly args: readonly string[]
   /** How many requests a kid serves at once. */
   readonly slots: number
-  /** A client holds its slot for as long as it is connected, and so has one request. */
+  /** A client holds its slot for as long as it is connected, and so sends only one request. */
   readonly byConnection: boolean
   readonly secure: boolean
   readonly hasWebSockets: boolean
@@ -35,5 +35,5 @@ export const pools: readonly Pool[] = [
   { ...program, name: 'TLS', secure: true, args: [beside('app/server.mjs'), '0', pem] },
 ]
 
-/** Kids of each pool. */
+/** The number of kids in each pool. */
 export const kids = 2

@@ -1,4 +1,7 @@
-/** Users visit a small pool for some time, while kids are replaced and killed; tells what was wrong, and how it went. */
+/**
+ * Runs clients against a small pool while kids are reloaded and killed, and returns the problems
+ * and statistics.
+ */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { randomFrom } from '../../src/tools/herd/statistics/random.js'
@@ -16,32 +19,33 @@ import { Users } from './users.js'
 import type { Visit } from './visits.js'
 import { Waits } from './waits.js'
 
-/** How long, in milliseconds, the last answers may take. */
+/** How long to wait for the last responses. */
 const patience = 60_000
-/** More stories than these are not told. */
+/** The maximum number of failed requests that get a timeline. */
 const mostStories = 5
 
 export interface Verdict {
-  /** A text each. */
+  /** One message per problem. */
   readonly wrong: readonly string[]
   readonly sums: Sums
-  /** How long a wait without a reason was, in milliseconds: the longest ones. */
+  /** The longest unexplained waits, in milliseconds. */
   readonly idle: readonly number[]
-  /** How long answers took, in milliseconds: the median, 99 of 100, and the longest. */
+  /** The response times in milliseconds: median, 99th percentile and maximum. */
   readonly took: readonly number[]
-  /** The most that came later and were begun earlier by the same kid. */
+  /** The most requests that overtook a single request within one kid. */
   readonly overtaken: number
   readonly reloads: number
   readonly deaths: number
 }
 
 /**
- * The same seed makes the same users, and the same trouble. Visit one pool at a time: pools that run together take the cores from
- * each other, and that excuses waits of half a second.
+ * The same seed gives the same clients and the same disruptions. Run one pool at a time: concurrent
+ * pools starve each other of CPU, which would excuse waits of half a second.
  */
 export async function run(pool: Pool, seconds: number, seed: number): Promise<Verdict> {
   const before = descriptorsOf().length
-  // In memory: a kid whose note waits for the disk blocks, and no note says so.
+  // Use tmpfs, because a journal write that waits for the disk would block the kid without being
+  // recorded.
   const folder = mkdtempSync('/dev/shm/preforkd-user-')
   const cores = new Cores()
   try {
@@ -98,7 +102,7 @@ async function visit(
   }
 }
 
-/** A reload, a death, or a death while a reload is under way. */
+/** Causes a reload, a death, or a death during a reload. */
 async function trouble(server: Server, users: Users, random: () => number): Promise<void> {
   const die = () => (random() < 0.5 ? server.killOne(random) : users.poison())
   const kind = random()

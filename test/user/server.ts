@@ -1,4 +1,4 @@
-/** A server as its owner runs it: by the command, with signals, and a look at its status. */
+/** A server as an operator runs it: through the CLI, with signals and status requests. */
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,14 +17,14 @@ import { command, Started } from '../harness/started.js'
 import { kids, type Pool } from './pools.js'
 import type { Span } from './spans.js'
 
-/** How long, in milliseconds, a step of the server may take. */
+/** The timeout for each operation on the server. */
 const patience = 60_000
 
-/** What it may warn of, since the test causes it. */
+/** The warnings that the test itself causes. */
 const expected = [/^kid \d+ ended (by SIGKILL|with exit code 1)/, /^kid \d+ died: /]
 
 export class Server {
-  /** From when to when each was under way. */
+  /** The start and end of each reload. */
   readonly reloads: Span[] = []
   /** Kids that were killed, and when. */
   readonly killed: { readonly pid: number; readonly at: number }[] = []
@@ -32,7 +32,7 @@ export class Server {
   readonly #started: Started
   readonly #control: string
   readonly #secure: boolean
-  /** How many the parent had open when it was up. */
+  /** How many fds the parent had open when it was ready. */
   #descriptors = 0
 
   constructor({ name, args, secure }: Pool, folder: string) {
@@ -49,7 +49,7 @@ export class Server {
     return this.#started.pid
   }
 
-  /** Its log, with times by `now()`. */
+  /** The server's log, with times converted to the clock of `now()`. */
   get lines(): { readonly msg: string; readonly at: number }[] {
     const ahead = Date.now() - now()
     return this.#started.log.map(({ msg, time }) => ({ msg, at: time - ahead }))
@@ -79,12 +79,15 @@ export class Server {
     try {
       process.kill(pid, 'SIGKILL')
     } catch {
-      // It has just left by itself.
+      // The kid has just exited by itself.
       this.killed.pop()
     }
   }
 
-  /** What it has counted, once nobody is served any more and old kids have left; and what is wrong then, a sentence each. */
+  /**
+   * Waits until no client is being served and old kids have exited. Returns the counters, and a
+   * message per problem.
+   */
   async rest(): Promise<{ counters: StatusCounters; wrong: string[] }> {
     const unrest = async () => {
       const { counters, states } = await this.#status()
@@ -100,7 +103,7 @@ export class Server {
     return { counters: (await this.#status()).counters, wrong }
   }
 
-  /** Stops it; returns what is wrong then, a sentence each. */
+  /** Stops the server. Returns a message per problem. */
   async stop(): Promise<string[]> {
     const wrong = await wrongWithStop(this.#started, expected)
     if (existsSync(this.#control)) wrong.push('its control socket is left')
@@ -108,7 +111,7 @@ export class Server {
     return [...wrong, ...besideLog]
   }
 
-  /** Ends whatever is left of it, if the test has failed. */
+  /** Kills any remaining processes, in case the test has failed. */
   end(): void {
     this.#started.killAll()
   }

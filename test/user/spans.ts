@@ -1,8 +1,8 @@
-/** Spans of time, and what they leave uncovered. */
+/** Interval arithmetic on time spans. */
 
 export type Span = readonly [from: number, to: number]
 
-/** Joins spans that touch or overlap, in order. */
+/** Merges spans that touch or overlap, and sorts them. */
 export function joined(spans: readonly Span[]): Span[] {
   const all: [number, number][] = []
   for (const [from, to] of [...spans].sort((a, b) => a[0] - b[0])) {
@@ -13,7 +13,7 @@ export function joined(spans: readonly Span[]): Span[] {
   return all
 }
 
-/** When at least so many of the spans hold at once, in order. */
+/** The sorted spans in which at least `count` of the given spans overlap. */
 export function whereAtLeast(count: number, spans: readonly Span[]): Span[] {
   const edges = spans.flatMap(([from, to]) => [[from, 1] as const, [to, -1] as const])
   edges.sort(([a, up], [b, down]) => a - b || up - down)
@@ -28,7 +28,9 @@ export function whereAtLeast(count: number, spans: readonly Span[]): Span[] {
   return all
 }
 
-/** The parts of a span that none of the lists covers. Each list is in order, and its spans do not overlap. */
+/**
+ * The parts of a span that none of the lists covers. Each list must be sorted and free of overlaps.
+ */
 export function gaps(span: Span, ...lists: readonly (readonly Span[])[]): Span[] {
   return lists.reduce<Span[]>((parts, list) => parts.flatMap((part) => without(part, list)), [span])
 }
@@ -46,7 +48,7 @@ function without([from, to]: Span, spans: readonly Span[]): Span[] {
   return all
 }
 
-/** The first span that ends after a time. */
+/** Binary search: the index of the first span that ends after `time`. */
 function firstAfter(spans: readonly Span[], time: number): number {
   let low = 0
   let high = spans.length

@@ -1,13 +1,16 @@
-/** Tells the story of a visit that went wrong: what was sent when, what the kid did, and what else ran meanwhile. */
+/**
+ * Formats the timeline of a failed request: what was sent when, what the kid did, and what else was
+ * running.
+ */
 
 import type { History } from './history.js'
 import type { Visited } from './visits.js'
 import type { Late } from './waits.js'
 
-/** More lines than these do not help. */
+/** Longer timelines are truncated. */
 const mostLines = 40
 
-/** Times are milliseconds since `begun`. */
+/** Times are shown as milliseconds since `startedAt`. */
 export function storyOf(
   visited: Visited,
   history: History,

@@ -1,9 +1,9 @@
-/** Lets users visit for some time, and prints how it went. */
+/** Runs the user test for some time, and prints the results. */
 
 import { pools } from './pools.js'
 import { run } from './run.js'
 
-/** Whether nothing was wrong. */
+/** Returns whether no problem was found. */
 export async function tell(seconds: number, seed: number, only = pools): Promise<boolean> {
   let isWell = true
   for (const pool of only) {

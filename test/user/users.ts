@@ -1,4 +1,7 @@
-/** The users of a server: each visits again and again, in its own way, and enters every visit into the ledger. */
+/**
+ * Simulated users: each sends requests in a loop in its own way, and records every one in the
+ * ledger.
+ */
 
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
@@ -9,11 +12,11 @@ import { connectTo } from '../clients/tcp.js'
 import type { Pool } from './pools.js'
 import { anyWish, bodyOf, pathOf, rightSum, type Visit, type Visited, type Wish } from './visits.js'
 
-/** So many users visit each server at the same time. */
+/** The number of concurrent users per server. */
 const count = 7
-/** How long, in milliseconds, a slow sender and a slow reader pause. */
+/** How long a slow sender or a slow reader pauses. */
 const pause = 15
-/** The code of a WebSocket that ends because its server does. */
+/** The WebSocket close code for a server that is shutting down. */
 const goingAway = 1001
 
 const pass = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds))
@@ -25,7 +28,7 @@ export class Users {
   readonly #place: Place
   readonly #ledger: Ledger<Visit>
   readonly #random: () => number
-  /** How many connections were made. */
+  /** How many connections were opened. */
   connections = 0
   #isOver = false
   readonly #all: Promise<void>[]
@@ -40,13 +43,13 @@ export class Users {
     )
   }
 
-  /** Settles when each has had its last answer. */
+  /** Stops the users, and settles when each has had its last response. */
   async end(): Promise<void> {
     this.#isOver = true
     await Promise.all(this.#all)
   }
 
-  /** A user whose request ends the process that serves it. */
+  /** Sends a request that makes the serving kid exit. */
   async poison(): Promise<void> {
     const connection = this.#connect()
     await this.#ask(connection, { exits: true }, false, false)
@@ -132,7 +135,7 @@ export class Users {
     return this.#ledger.send(visit)
   }
 
-  /** A user of WebSockets: says a few words on each, and hears them again. */
+  /** A WebSocket user, which sends a few messages per connection and expects each to be echoed. */
   async #talk(): Promise<void> {
     const { port } = this.#place as { port: number }
     const url = `${this.#pool.secure ? 'wss' : 'ws'}://127.0.0.1:${port}`

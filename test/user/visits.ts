@@ -1,52 +1,52 @@
-/** What users ask for, and what they have noted of each visit. */
+/** The requests that users send, and what is recorded about each. */
 
 import { createHash } from 'node:crypto'
 import type { Answer } from '../clients/http.js'
 import type { Entry } from '../clients/ledger.js'
 import type { Span } from './spans.js'
 
-/** What a request wants. Times are in milliseconds. */
+/** The work that a request asks the app to do. Times are in milliseconds. */
 export interface Wish {
-  /** For so long the kid serves nobody else. */
+  /** How long the kid blocks its event loop. */
   readonly blocks?: number
   readonly waits?: number
-  /** Bytes of the answer. */
+  /** The size of the response, in bytes. */
   readonly size?: number
-  /** The answer comes in so many parts. */
+  /** The number of parts in which the response is sent. */
   readonly parts?: number
-  /** The process is to exit instead. */
+  /** The process should exit instead of responding. */
   readonly exits?: boolean
-  /** What is sent, in parts of such lengths with a pause before each. */
+  /** The lengths of the request body's parts, each sent after a pause. */
   readonly sends?: readonly number[]
-  /** The client pauses while it reads. */
+  /** The client pauses while it reads the response. */
   readonly readsSlowly?: boolean
-  /** The client goes away after so long. */
+  /** The client disconnects after this long. */
   readonly leavesAfter?: number
 }
 
-/** The app pauses for so long before each further part of an answer. */
+/** The app's pause before each further part of a response. */
 export const partEvery = 5
 
-/** A request, and what is known of it. */
+/** A request, and what is known about it. */
 export interface Visit {
   readonly id: number
   readonly pool: string
   readonly wish: Wish
-  /** It was sent before the one before it had its answer. */
+  /** The request was sent before the previous one had its response. */
   readonly pipelined: boolean
-  /** The port of the client; it tells which connection of the kid this was. */
+  /** The client's port, which identifies the connection in the kid's journal. */
   port: number
-  /** A message of a WebSocket has none. */
+  /** Undefined for a WebSocket message. */
   answer?: Omit<Answer, 'text' | 'headers'>
-  /** The answer said that no other would follow on its connection. */
+  /** The response had `Connection: close`. */
   wasLast?: boolean
-  /** When the client itself paused while it read. */
+  /** The periods in which the client itself paused reading. */
   readonly pauses: Span[]
 }
 
 export type Visited = Entry<Visit>
 
-/** How long the app itself needs. */
+/** How long the app needs for a request. */
 export function workOf({ blocks = 0, waits = 0, parts = 1 }: Wish): number {
   return blocks + waits + (parts - 1) * partEvery
 }
@@ -59,12 +59,12 @@ export function pathOf(id: number, { blocks = 0, waits = 0, size = 0, parts = 1,
 
 const sumOf = (data: Buffer) => createHash('sha1').update(data).digest('hex')
 
-/** What is sent with a request, a part each. */
+/** The parts of a request's body. */
 export function bodyOf(id: number, { sends = [] }: Wish): Buffer[] {
   return sends.map((length) => Buffer.alloc(length, `${id}.`))
 }
 
-/** The checksum of the right answer. */
+/** The checksum of the correct response. */
 export function rightSum(id: number, wish: Wish): string {
   const sent = sumOf(Buffer.concat(bodyOf(id, wish)))
   return sumOf(
@@ -74,7 +74,7 @@ export function rightSum(id: number, wish: Wish): string {
 
 const kib = 1024
 
-/** One of the wishes that users have, some more often than others. */
+/** Picks a random request from a weighted mix. */
 export function anyWish(random: () => number): Wish {
   const between = (least: number, most: number) => Math.round(least + random() * (most - least))
   const wishes: readonly [share: number, make: () => Wish][] = [

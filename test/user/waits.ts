@@ -1,6 +1,6 @@
 /**
- * Finds users who have waited while nothing was in the way. In the way is only what the apps have noted, such as another request
- * in the slot, and time in which the machine had no core.
+ * Finds requests that waited without a reason. The only valid reasons are those in the apps'
+ * journal, such as another request in the slot, and CPU starvation.
  */
 
 import type { Cores } from './cores.js'
@@ -8,33 +8,33 @@ import type { History } from './history.js'
 import { gaps, joined, type Span } from './spans.js'
 import { type Visited, workOf } from './visits.js'
 
-/** So many milliseconds in a row may pass without a reason that is known here: the server itself needs some time. */
+/** The longest unexplained wait that is allowed, because the server itself needs some time. */
 export const allowance = 100
 
-/** A timer of the app may come so many milliseconds too late, since others have their turn. */
+/** How late an app's timer may fire, because other requests also get their turn. */
 const timerLate = 20
-/** A new process may need so many milliseconds until Node.js runs in it. */
+/** How long a new process may take until Node.js is running in it. */
 const startWithin = 1_000
 
-/** A part of a visit that took longer than anything explains. */
+/** A phase of a request that took longer than can be explained. */
 export interface Late {
   readonly visited: Visited
   readonly what: string
   readonly span: Span
-  /** Milliseconds without a reason. */
+  /** The unexplained time, in milliseconds. */
   readonly idle: number
-  /** What those did meanwhile who had to act, a sentence each. */
+  /** Describes what each responsible process did in the meantime. */
   readonly did: () => string[]
 }
 
 interface Part {
   readonly what: string
   readonly span: Span
-  /** The processes that had to act in it. */
+  /** The processes that had to act in this phase. */
   readonly by: readonly number[]
-  /** When something was in the way. */
+  /** The periods in which the wait had a valid reason. */
   readonly reasons: readonly (readonly Span[])[]
-  /** How many milliseconds the app itself wanted to wait. */
+  /** How many milliseconds the app waited on purpose. */
   readonly wanted?: number
 }
 
@@ -47,7 +47,7 @@ export class Waits {
     this.#cores = cores
   }
 
-  /** The longest for each visit, if it is longer than allowed. */
+  /** The slowest phase of each request, if its unexplained time exceeds `maxMs`. */
   late(most = allowance): Late[] {
     return this.#history.visits.flatMap((visited) => {
       const all = [...this.#partsOf(visited)].map((part) => {
@@ -60,7 +60,10 @@ export class Waits {
     })
   }
 
-  /** The longest time in a span that has no reason, less that in which those who had to act had no core. */
+  /**
+   * The longest unexplained gap in a phase, minus the time in which the responsible processes had
+   * no CPU.
+   */
   #idle({ span, by, reasons, wanted = 0 }: Part): number {
     const idle = gaps(span, ...reasons).map(
       ([from, to]) => to - from - this.#cores.lacked(from, to, by),
@@ -83,11 +86,11 @@ export class Waits {
       return
     }
     const isNew = answer.before === 0
-    // The handshake of TLS needs a kid.
+    // A TLS handshake needs a kid, so count from the start of the request.
     const sentAt = isNew && pool.secure ? answer.askedAt : answer.sentAt
     if (sentAt === undefined) return
     const acceptedAt = Math.max(sentAt, accepted?.at ?? endedAt)
-    // The parent waits until a new process runs its program.
+    // The parent blocks in spawn until the new process has called exec().
     const newborn = [...journal.kids.values()]
       .filter(({ bornAt }) => bornAt > sentAt && bornAt < acceptedAt + startWithin)
       .map(({ pid }) => pid)
@@ -102,7 +105,7 @@ export class Waits {
     const death = deaths.get(pid) ?? Number.POSITIVE_INFINITY
     const over = Math.min(endedAt, death)
     const others = this.#othersOn(visited)
-    // With TLS, the client sends what it has encrypted only when it has a core.
+    // With TLS, the client needs a CPU to send what it has encrypted.
     const readers = pool.secure ? [pid, client] : [pid]
     const { begins = over, works = over, answers = over } = journal.served.get(id) ?? {}
     yield {
@@ -131,7 +134,7 @@ export class Waits {
     }
   }
 
-  /** When others on the same connection were served, if any was sent before the one before it had its answer. */
+  /** When other requests on the same connection were in flight, if either was pipelined. */
   #othersOn({ told }: Visited): Span[] {
     const all = this.#history.byConnection.get(told.answer?.connection ?? 0) ?? []
     const spans = all

@@ -1,4 +1,4 @@
-// A handler for connections: one request each, and a slot until the connection has ended.
+// A connection handler: one request per connection, which holds its slot until it closes.
 import { createServer } from 'node:http'
 import { meet, note, serve } from './work.mjs'
 
@@ -8,7 +8,7 @@ export default async function handle(socket) {
   meet(socket)
   server.emit('connection', socket)
   const { remotePort } = socket
-  // Also after an error: a client may have gone.
+  // `close` also fires after an error, such as a client that has disconnected.
   await new Promise((resolve) => socket.once('close', resolve))
   note('closed', remotePort)
 }

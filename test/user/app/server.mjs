@@ -1,4 +1,4 @@
-// A program that listens by itself, for HTTP and WebSockets; with TLS if it is told so.
+// A program that calls listen() itself, for HTTP and WebSockets, optionally with TLS.
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
@@ -15,14 +15,14 @@ const sockets = new WebSocketServer({ server })
 sockets.on('connection', (socket) => {
   socket.on('error', () => {})
   socket.on('message', (text) => {
-    // After its goodbye it can answer no more.
+    // After its close frame, the socket can no longer answer.
     if (socket.readyState !== socket.OPEN) return
     note('hears', Number(text))
     socket.send(String(text))
   })
 })
 server.listen(Number(port), '127.0.0.1')
-// Node.js would drop them without a goodbye.
+// Otherwise Node.js would drop the WebSockets without a close frame.
 process.on('SIGTERM', () => {
   for (const socket of sockets.clients) socket.close(1001, 'the server ends')
   server.close(() => process.exit(0))

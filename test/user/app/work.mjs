@@ -1,6 +1,7 @@
 /**
- * The work of every app here: a request says what it wants, and the app notes in a journal when it began, blocked and ended. So
- * the test knows what ran while somebody waited.
+ * The request handler that all apps here share. A request describes the work to do, and the app
+ * records in a journal when it began, blocked and ended. So the test knows what was running while a
+ * client waited.
  */
 
 import { createHash } from 'node:crypto'
@@ -9,34 +10,37 @@ import { openSync, writeSync } from 'node:fs'
 const journal = openSync(process.env.JOURNAL, 'a')
 const cell = new Int32Array(new SharedArrayBuffer(4))
 
-/** Milliseconds of a clock that all processes of this machine share. */
+/** Milliseconds on a monotonic clock that all processes on this machine share. */
 const now = () => Number(process.hrtime.bigint()) / 1e6
 
-/** A line each; what was written before a kill is there. */
+/** Appends one line to the journal, synchronously so that it survives a kill. */
 export function note(what, number = 0, at = now()) {
   writeSync(journal, `${at.toFixed(3)} ${process.pid} ${what} ${number}\n`)
 }
 
-/** The connection is here, and no request of it yet. */
+/** Records an accepted connection, before its first request. */
 export function meet(socket) {
   note('accepted', socket.remotePort)
 }
 
 const pass = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds))
 
-/** Nobody else is served by this process meanwhile. It takes no core from others. */
+/** Blocks the event loop without using a CPU. */
 function block(milliseconds) {
   note('blocks')
   Atomics.wait(cell, 0, 0, milliseconds)
   note('turns')
 }
 
-/** The body that a request gets: its number, the checksum of what it has sent, and so many bytes more. */
+/** The response body: the request's ID, the checksum of its body, and `size` more bytes. */
 export function answerTo(id, sum, size) {
   return Buffer.concat([Buffer.from(`${id} ${sum}\n`), Buffer.alloc(size, `${id} `)])
 }
 
-/** Serves `/ID?blocks=MS&waits=MS&size=BYTES&parts=N`, or ends the process. Settles when nothing is left to do. */
+/**
+ * Serves `/ID?blocks=MS&waits=MS&size=BYTES&parts=N`, or exits the process. Settles when the
+ * response has closed.
+ */
 export async function serve(request, response) {
   const { pathname, searchParams } = new URL(request.url, 'http://localhost')
   const id = Number(pathname.slice(1))
@@ -63,7 +67,7 @@ export async function serve(request, response) {
     note('answers', id)
     response.end(body.subarray((parts - 1) * length))
   } catch {
-    // Its client has gone before it had sent all.
+    // The client disconnected before it had sent the whole body.
     response.destroy()
   }
   await over
