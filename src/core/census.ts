@@ -1,4 +1,7 @@
-/** Counts kids, orders and parked connections in one pass, and finds the next deadline. Asked once or twice a turn. */
+/**
+ * Counts kids, orders and parked connections in one pass, and finds the next deadline. Runs once or
+ * twice per turn.
+ */
 
 import { isFull, type Kid } from './kids/kid-record.js'
 import { isBlocked } from './kids/kid-states.js'
@@ -9,41 +12,45 @@ import { canServe, isWorker } from './units/members.js'
 
 const never = Number.POSITIVE_INFINITY
 
-/** What follows from the records of all kids. */
+/** Totals derived from the records of all kids. */
 export interface Census extends ReturnType<typeof takeCensus> {}
 
-/** The open orders of one listener. Late orders promise nothing any more, so they do not count. */
+/**
+ * The open orders of one listener. Late orders no longer reserve connections and are not counted.
+ */
 export interface OpenOrders {
-  /** How many there are, without standing orders, and for how many connections. */
+  /** The number of open non-standing orders, and the connections that they reserve. */
   out: number
   promised: number
-  /** For how many connections there are standing orders. These are no promises. */
+  /** The number of connections covered by standing orders, which reserve nothing. */
   standing: number
 }
 
-/** Takes the census. It keeps its counts in variables, which costs half as much as fields of the result. */
+/**
+ * Computes the census. Counting in local variables costs half as much as in fields of the result.
+ */
 export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   const orders: OpenOrders[] = []
   for (const _ of listeners) orders.push({ out: 0, promised: 0, standing: 0 })
-  // Kids that take orders now or later: all that are not leaving or killed.
+  // Kids that take orders now or later, that is, all that are not leaving or killed.
   let staying = 0
-  // Of these: kids that are not up yet, have a free slot and no order, have an order, or have a late one. None is blocked.
+  // Of the staying, unblocked kids: not up yet, idle, with an open order, and with a late order.
   let pending = 0
   let idle = 0
   let ordered = 0
   let late = 0
-  // The free slots of kids whose orders are late. They can be used as soon as these kids recover.
+  // Free slots of kids with a late order. They become usable as soon as those kids recover.
   let lateRoom = 0
-  // Kids that are full and may be ordered all the same.
+  // Kids that are full but may still be ordered.
   let stretching = 0
   let leaving = 0
   const kept: KeptKids = { staying: 0, pending: 0, idle: 0, idleSince: never, hasZero: false }
-  // Whether a kid waits to be replaced. One on its last connections does not.
+  // Whether a kid is waiting to be replaced. Kids close to `maxConnections` do not count.
   let hasOutgoing = false
   // Parked connections, and requests on them that wait for a slot in their kid.
   let parked = 0
   let waiting = 0
-  // The next deadline of a kid.
+  // The earliest deadline of any kid.
   let due = never
   for (const kid of kids.values()) {
     const { order, stage } = kid
@@ -58,7 +65,7 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
       }
     }
     if (stage === 'killed') continue
-    // Most kids hold nothing and owe nothing.
+    // Fast path: most kids have no connection and no open order.
     const isBusy = order !== undefined || kid.holds.length > 0
     const next = isBusy ? dueOf(kid) : kid.deadline
     if (next < due) due = next
@@ -76,7 +83,7 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
       // Its slots are no room for anybody.
     } else if (isFree) idle++
     else if (blocked) {
-      // Nobody knows when it will have room.
+      // A blocked kid offers no capacity, because it may not recover soon.
     } else if (order?.late) {
       late++
       lateRoom += Math.max(0, kid.slots - kid.held)
@@ -112,9 +119,9 @@ export function takeCensus({ kids, listeners, isNewestFirst }: State) {
   }
 }
 
-/** When the next of a kid's deadlines is: its own, that of its oldest connection, or that of its order. */
+/** A kid's next deadline: its own, that of its oldest connection, or that of its order. */
 export function dueOf({ deadline, holds, order, patience, inspectedAt }: Kid): number {
-  // The holds are in the order of their answers, so the first is the oldest.
+  // Holds are sorted by the time of the answer, so the first one is the oldest.
   const hold = holds[0]
   let due = deadline
   if (inspectedAt !== undefined) return due

@@ -1,10 +1,10 @@
-/** What has happened so far, in numbers that add up; kept by the core, shown by the status. */
+/** The server's lifetime counters. The core updates them, and the status reports them. */
 
 import type { KillReason } from './events.js'
 
 /**
- * What has happened since the start. Always `accepted = done + cut + skipped + held + lost`, where `held` is what kids have
- * now: in slots, parked or detached.
+ * Totals since the start. Invariant: `accepted = done + cut + skipped + held + lost`, where `held`
+ * is the number of connections that kids have now, whether in slots, parked or detached.
  */
 export interface Counters {
   /** Connections that kids have accepted. */
@@ -13,15 +13,17 @@ export interface Counters {
   done: number
   /** Connections that were ended because they reached a limit. */
   cut: number
-  /** Connections that were closed without being served, because their clients had gone while they waited. */
+  /**
+   * Connections closed without being served, because the client disconnected while it was waiting.
+   */
   skipped: number
-  /** HTTP requests whose clients hung up before their response began. */
+  /** HTTP requests whose client disconnected before the response began. */
   gaveUp: number
   /** Connections held by kids that died. */
   lost: number
-  /** Those of `lost` that were parked: nothing was being done for their clients. */
+  /** The part of `lost` that was parked, with no request in progress. */
   lostIdle: number
-  /** Connections that kids may have accepted before they died: their orders had no answer. */
+  /** Connections that dead kids may have accepted, because their orders were never answered. */
   unanswered: number
   /** Orders that found no connection. */
   empty: number
@@ -29,29 +31,31 @@ export interface Counters {
   late: number
   /** Orders whose accept failed for lack of a resource. */
   failed: number
-  /** Connections that were detached: they lived on without a slot. */
+  /** Connections that were detached, that is, kept open without a slot. */
   detached: number
   /** Connections that the parent closed because of overload. */
   shed: number
   /** Orders given. */
   orders: number
-  /** Those of them that were standing orders: given to a busy kid for its next free slot. */
+  /** The part of `orders` that were standing orders, given to a busy kid for its next free slot. */
   standing: number
   /** Turns of the event loop in which orders were given. */
   rounds: number
   /** Kids spawned. */
   spawns: number
-  /** Kids that have ended. */
+  /** Kids that have exited. */
   deaths: number
   /** Kids killed, by reason. */
   kills: Partial<Record<KillReason, number>>
-  /** How often a listener was found changed by a kid. */
+  /** How often a kid was found to have tampered with a listener. */
   meddled: number
-  /** Connections that still waited when their listener was closed, if their number is known. */
+  /**
+   * Connections still in the backlog when their listener was closed, where that number is known.
+   */
   abandoned: number
 }
 
-/** All at nothing. */
+/** Creates the counters, all zero. */
 export function newCounters(): Counters {
   return {
     accepted: 0,

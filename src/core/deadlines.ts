@@ -1,4 +1,4 @@
-/** Finds what is due, and acts on it. Asked at the start of every turn. */
+/** Enforces the deadlines of kids, connections and orders. Runs at the start of a turn. */
 
 import { settingsOfKid } from './canary/canary-kids.js'
 import { dueOf } from './census.js'
@@ -13,12 +13,16 @@ import { comeUp } from './statuses.js'
 import type { Step } from './step.js'
 import { isWorker } from './units/members.js'
 
-/** How long, in milliseconds, a kid without a limit may take to start if others wait for that: the default of readyTimeout. */
+/**
+ * The start timeout of a kid that has none, once another reload waits for it. Equals the default
+ * `readyTimeout`.
+ */
 const startsWithin = 10_000
 
 /**
- * The kids with something overdue at `now`. Before the turn acts, the parent reads their status pipes once more. If the
- * parent itself was blocked, the answers may already be there, and it must not punish these kids.
+ * The kids that have missed a deadline at `now`. The parent reads their status pipes again before
+ * the turn acts: if the parent itself was blocked, the answers may already be there, and the kids
+ * must not be killed.
  */
 export function overdueKids({ kids, due }: State, now: number): KidNumber[] {
   if (now < due) return []
@@ -26,7 +30,7 @@ export function overdueKids({ kids, due }: State, now: number): KidNumber[] {
   return [...kids.values()].filter(isOverdue).map(({ number }) => number)
 }
 
-/** Acts on everything that is due. Call this when the time has come. */
+/** Acts on all expired deadlines. Call this once `state.due` has passed. */
 export function expire(step: Step): void {
   const { state, now } = step
   for (const kid of state.kids.values()) {
@@ -62,13 +66,14 @@ function expireKid(step: Step, kid: Kid): void {
   if (order === undefined) return
   if (order.due <= now) {
     const { answer } = patience
-    // An order for the queue goes to a kid that is busy, perhaps with a request that blocks.
+    // A queue order goes to a busy kid, which may be serving a blocking request.
     const mayBlock = patience.mayBlock || (order.isForQueue && kid.takesPings)
     if (!mayBlock || kid.answeredPing > order.at) {
       killKid(step, kid, 'accept timeout', `did not answer order ${order.seq} within ${answer} ms`)
       return
     }
-    // Its event loop has not turned since the order, or nobody knows. Ask, and look again after as much time.
+    // The kid's event loop may not have turned since the order. Ping it, and check again after
+    // another accept timeout.
     ping(step, kid)
     order.due = now + answer
   }
@@ -76,7 +81,10 @@ function expireKid(step: Step, kid: Kid): void {
   lapseOrder(state, kid, order, now)
 }
 
-/** Another reload waits. Kids that have no limit get the usual one, unless they are ready and wait for others. */
+/**
+ * Another reload is waiting. Gives the default start timeout to starting kids that have none,
+ * except those that are ready and only wait for the rest of their generation.
+ */
 export function hurry({ state, now }: Step): void {
   const { canary } = state.generations
   if (canary !== undefined) canary.isAwaited = true
@@ -98,6 +106,6 @@ function whyOverdue(state: State, kid: Kid, now: number): string {
     const limit = Number.isFinite(readyTimeout) ? readyTimeout : Math.round(now - since)
     return `did not start within ${limit} ms`
   }
-  // In a stop a kid may be told to leave only at the end, when it has served what waited.
+  // During a stop, a kid may get `leave` only after the backlog is drained, so count from the stop.
   return `did not exit within ${((now - Math.min(since, ending.since)) / 1_000).toFixed(1)} s`
 }

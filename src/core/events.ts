@@ -1,4 +1,4 @@
-/** The two sides of the step function: what can happen, and what the parent must do or report. */
+/** The inputs (events) and outputs (actions and notifications) of the step function. */
 
 import type { Status } from '../protocol/statuses.js'
 import type { Evidence, Failure, Responses } from './canary/verdict.js'
@@ -7,42 +7,53 @@ import type { Memory } from './pool/memory.js'
 import type { CoreSettings } from './settings.js'
 import type { StartRules } from './units/unit-record.js'
 
-/** What happened. Kids and listeners go by number. */
+/** An input of the state machine. Kids and listeners are identified by number. */
 export type Event =
-  /** The parent is awake. Told once a second: so the core knows for how long the parent has slept, and looks at its kids. */
+  /**
+   * The once-per-second tick. The core uses it to detect a suspended parent and to check on kids.
+   */
   | { type: 'awake' }
-  /** The poller says that connections wait. */
+  /** The poller reports that the listener has pending connections. */
   | { type: 'readable'; listener: ListenerNumber }
-  /** A whole, well-formed line from a kid. */
+  /** A complete, well-formed status line from a kid. */
   | { type: 'status'; kid: KidNumber; status: Status }
-  /** What a kid sent is not a line of the protocol, or no message; `detail` says why, for the log. */
+  /** A kid sent an invalid protocol line or message. `detail` is the explanation for the log. */
   | { type: 'broke'; kid: KidNumber; reason?: 'bad message'; detail: string }
-  /** A kid closed its status pipe, or no longer has its command pipe open. Most likely it is dying. */
+  /** A kid closed its status pipe or its command pipe. Most likely it is exiting. */
   | { type: 'hangup'; kid: KidNumber }
   /**
-   * A command could not be written: `full` when the kid does not read its commands, `gone` when its pipe is closed. `seq`
-   * is the number of the order if the command was one.
+   * A command could not be written: `full` if the kid does not read its pipe, `gone` if the pipe is
+   * closed. `seq` is set if the command was an order.
    */
   | { type: 'unsent'; kid: KidNumber; why: 'full' | 'gone'; seq?: number }
-  /** The machine had no core for a kid, for so many milliseconds since this was last told. Asked before a kid is blamed. */
+  /**
+   * The kid waited `time` ms for a CPU since the last such event. Measured before a kid is killed.
+   */
   | { type: 'starved'; kid: KidNumber; time: number }
-  /** Somebody has stopped a kid, or may do so at any time: a debugger. Asked while it owes an answer. */
+  /** A kid that owes an answer is stopped by a signal, or has a debugger that may pause it. */
   | { type: 'stopped'; kid: KidNumber; bySignal?: boolean }
-  /** Somebody wants to know which kids hang now, and not only at the next look. */
+  /** Pings the kids now instead of at the next tick, to find out which ones are blocked. */
   | { type: 'rollCall' }
-  /** Somebody who runs the server looks into a kid, which stops it for a while; or has ended that. It may have gone meanwhile. */
+  /**
+   * An operator started or finished inspecting a kid, which pauses it. The kid may already be gone.
+   */
   | { type: 'inspected'; kid: KidNumber; on: boolean }
-  /** waitpid said that the kid is dead, and its status pipe was read dry. Also said of a kid that could not be spawned. */
+  /**
+   * waitpid() reported the kid's exit, and its status pipe is drained. Also sent if the spawn
+   * failed.
+   */
   | { type: 'reaped'; kid: KidNumber }
-  /** The parent has accepted and closed this many connections, and stopped short for `code` if there is one. */
+  /**
+   * The parent accepted and closed `count` connections. `code` is the errno that stopped it early.
+   */
   | { type: 'shed'; listener: ListenerNumber; count: number; code?: string }
-  /** A kid has changed a listener. It was repaired, or could not be; then `code` says why. */
+  /** A kid tampered with a listener. `code` is set if the repair failed. */
   | ({ type: 'meddled' } & Meddled)
-  /** A program has opened a listener. It gets the next number, or has had this one before. */
+  /** A program opened a listener. It gets the next number, or the one that it had before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean }
   /**
-   * The program of a kid serves a listener, or no longer does. `atOnce`: the program that closes its
-   * server needs the address itself.
+   * A kid's program started or stopped serving a listener. `atOnce`: shut the listener immediately,
+   * because the program that closed its server needs the address.
    */
   | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean; atOnce?: boolean }
   /**
@@ -60,21 +71,23 @@ export type Event =
   | { type: 'programReady'; kid: KidNumber }
   /** A primary has reaped a worker. `isReplaced`: it has forked another since that one disconnected. */
   | { type: 'workerExit'; kid: KidNumber; isCrash: boolean; isReplaced: boolean }
-  /** What is known of the memory now; undefined if it does not limit the pool. */
+  /** The latest memory reading; undefined if memory does not limit the pool. */
   | { type: 'memory'; memory: Memory | undefined }
-  /** There is no memory for one more kid, and some have been leaving for long. */
+  /** There is no memory for another kid, while some kids have been draining for a long time. */
   | { type: 'crowded' }
-  /** A kid is to be replaced for this reason, by default because somebody who runs the server wants it. It may have gone meanwhile. */
+  /** Replace a kid. The default reason is an operator's request. The kid may already be gone. */
   | { type: 'recycle'; kid: KidNumber; reason?: string }
-  /** Somebody who runs the server wants this kid killed now. It may have gone meanwhile. */
+  /** An operator wants this kid killed now. The kid may already be gone. */
   | { type: 'kill'; kid: KidNumber }
-  /** Somebody who runs the server wants so many waiting connections closed. */
+  /** An operator wants `count` waiting connections closed. */
   | { type: 'turnAway'; listener: ListenerNumber; count: number }
-  /** New kids in place of the old, under other settings perhaps. With `check`, after a canary. */
+  /** Replace all kids, possibly with new settings. With `check`, a canary runs first. */
   | { type: 'reload'; settings: CoreSettings; check?: Check | undefined }
-  /** Kids have counted so many responses. Their status lines do not show every request. */
+  /** The response count from the kids' scoreboard. Status lines do not show every request. */
   | { type: 'traffic'; lastAt: number; responses: number }
-  /** The responses since the canary began. `busiestOld` has given most since the last count. */
+  /**
+   * Response counts since the canary began. `busiestOld` sent the most since the previous event.
+   */
   | {
       type: 'responses'
       generation: number
@@ -83,54 +96,61 @@ export type Event =
       failingPath: string
       busiestOld: KidNumber | undefined
     }
-  /** The canary passes as soon as it is up. */
+  /** Makes the canary pass as soon as it is up. */
   | { type: 'promote' }
-  /** The canary ends without a verdict. */
+  /** Ends the canary without a verdict. */
   | { type: 'abortCanary'; why: string }
   /**
-   * What are a kid's connections doing? Asked of kids that have some, and not twice at once. The news `client` and `detached`
-   * answer it, and `reported` ends the answer.
+   * Requests a report on a kid's connections, if it has any and no report is pending. The answer is
+   * a series of `client` and `detached` notifications, terminated by `reported`.
    */
   | { type: 'ask'; kid: KidNumber }
-  /** Another reload waits for this one. So a program that takes as long as it likes to start has had its time. */
+  /**
+   * Another reload is waiting for this one, so programs may no longer take unlimited time to start.
+   */
   | { type: 'hurry' }
-  /** A reload has failed, and new kids of the old generation would load its code too. */
+  /** A reload failed, and new kids of the old generation would load the rejected code too. */
   | { type: 'freeze' }
-  /** One kid more, or one less. */
+  /** Adds or removes one kid. */
   | { type: 'resize'; by: 1 | -1 }
-  /** Let all kids go, and keep the listeners for a later reload. */
+  /** Drains all kids, but keeps the listeners open for a later reload. */
   | { type: 'park' }
-  /** Another parent serves the listeners from now on: let all kids go, and leave the queue to it. */
+  /**
+   * A new parent now serves the listeners: drain all kids, and leave the backlog to that parent.
+   */
   | { type: 'handOver' }
-  /** Stop, or make a graceful stop quick; `depths` as in `turn`, for the connections that are still to be served. */
+  /**
+   * Begins a stop, or turns a graceful stop into a quick one. `depths` is as in `turn`, and
+   * determines how many connections are still served.
+   */
   | { type: 'stop'; graceful: boolean; depths: readonly number[] }
   /**
-   * The check phase of a turn of the event loop: every status that had arrived was handled. `depths` says for each
-   * listener how many connections wait (at least: 1 stands for "some" where the length is unknown), or a negated errno.
-   * Only what `wantsDepth` asks for is looked at.
+   * The check phase of an event loop turn, after all received statuses were handled. `depths` has
+   * the backlog length of each listener (1 means "some" if the length is unknown), or a negated
+   * errno. Only the entries for which `needsBacklogDepth` is true are read.
    */
   | { type: 'turn'; depths: readonly number[] }
 
-/** How a reload proves its release: by a canary of this duration, or with 0 by the short one. */
+/** How a reload tests its release: with a canary of this duration, or the default check if 0. */
 export interface Check {
   readonly durationMs: number
 }
 
-/** A listener that a kid has changed, and what came of it. */
+/** A listener that a kid has tampered with, and the result of the repair. */
 export interface Meddled {
   readonly listener: ListenerNumber
   readonly done: readonly Meddling[]
-  /** Why it could not be repaired. */
+  /** The errno of a failed repair. */
   readonly code: string | undefined
 }
 
-/** What was done to a listener. */
+/** A way in which a kid can tamper with a listener. */
 export type Meddling =
-  | 'shut' // it listens no longer, or elsewhere
-  | 'blocking' // it is in blocking mode, so accept may hang, also in the parent
-  | 'backlog' // its queue holds more or less than it should
-  | 'SO_LINGER' // closing a connection waits for its client, or resets it
-  | 'TCP_DEFER_ACCEPT' // clients that do not speak first are not let in
+  | 'shut' // no longer listens, or listens on another address
+  | 'blocking' // O_NONBLOCK is off, so accept() may block, also in the parent
+  | 'backlog' // the backlog limit was changed
+  | 'SO_LINGER' // close() waits for the client, or resets the connection
+  | 'TCP_DEFER_ACCEPT' // clients that do not send first are not accepted
 
 /** Why a kid was killed. */
 export type KillReason =
@@ -138,21 +158,21 @@ export type KillReason =
   | 'ready timeout' // no first `idle` within readyTimeout
   | 'connection timeout' // a connection held its slot for longer than connectionTimeout
   | 'hangs' // its event loop did not turn for hangTimeout
-  | 'stop timeout' // was to leave and had not after stopTimeout
-  | 'protocol' // said what it must not say
-  | 'bad message' // sent what is no message where messages are sent
+  | 'stop timeout' // still draining after stopTimeout
+  | 'protocol' // violated the protocol
+  | 'bad message' // sent invalid data on the message channel
   | 'reads nothing' // its command pipe is full
-  | 'closed its pipe' // and lives
-  | 'accepts nothing' // answers 0 while others accept from the same queue
-  | 'bad listener' // what it holds is no listening socket any more
-  | 'failed reload' // not up yet when its generation was given up
-  | 'quick stop' // had not gone soon after it was told to drop everything
-  | 'asked' // somebody who runs the server has asked for it
+  | 'closed its pipe' // but did not exit
+  | 'accepts nothing' // answers 0 while other kids accept from the same backlog
+  | 'bad listener' // its fd is no longer a listening socket
+  | 'failed reload' // not up yet when its generation was abandoned
+  | 'quick stop' // did not exit promptly after `quit`
+  | 'asked' // an operator requested it
 
-/** What a step answers with, in the order in which it is to be done and told. */
+/** An output of a step. Effects must be performed and reported in order. */
 export type Effect = Action | News
 
-/** What the parent is to do. */
+/** An operation for the parent to perform. */
 export type Action =
   /**
    * `standing`: the kid is busy, and the order is for its next free slot. `forQueue`: the order needs
@@ -180,64 +200,74 @@ export type Action =
   | { type: 'leave'; kid: KidNumber }
   | { type: 'quit'; kid: KidNumber }
   | { type: 'pressure'; kid: KidNumber }
-  /** Does its event loop turn? */
+  /** Checks whether the kid's event loop is turning. */
   | { type: 'ping'; kid: KidNumber }
   | { type: 'report'; kid: KidNumber }
-  /** Each response is to be the last of its connection: other kids will serve the next request. */
+  /**
+   * The kid should close each connection after its response, so that other kids get the next
+   * request.
+   */
   | { type: 'closing'; kid: KidNumber }
-  /** A few responses are to end their connections, so that their clients reach other kids. */
+  /** The kid should close a few keep-alive connections, so that their clients reach other kids. */
   | { type: 'rebalance'; kid: KidNumber }
-  /** Clients are giving up, so the kid is to serve the newest request first; or that is over. */
+  /** `lifo`: clients are giving up, so serve the newest request first. `fifo` ends that mode. */
   | { type: 'lifo'; kid: KidNumber }
   | { type: 'fifo'; kid: KidNumber }
-  /** Others have had free slots while requests waited in this kid. */
+  /** Other kids had free slots while requests were waiting in this kid. */
   | { type: 'room'; kid: KidNumber }
-  /** It is to end its parked connections: the server stops, or too many leaving kids hold nothing else. */
+  /**
+   * The kid should close its parked connections, because the server is stopping or too many
+   * draining kids have only parked connections left.
+   */
   | { type: 'unpark'; kid: KidNumber; reason: 'stop' | 'too many' }
   | { type: 'kill'; kid: KidNumber; reason: KillReason; detail: string }
-  /** Accept and close at most so many connections; event `shed` says how many it were. */
+  /** Accept and close up to `count` connections. The `shed` event reports the actual number. */
   | { type: 'turnAway'; listener: ListenerNumber; count: number }
-  /** No program serves it any more, so clients must be refused. One of them may open it again. */
+  /** No program serves the listener, so clients must be refused. A program may reopen it. */
   | { type: 'shutListener'; listener: ListenerNumber }
-  /** `handedOver`: another parent serves it, so it must not be shut down or unlinked. */
+  /** `handedOver`: a new parent serves the listener, so it must not be shut down or unlinked. */
   | { type: 'closeListener'; listener: ListenerNumber; handedOver: boolean }
-  /** Take another turn soon: there is more to do than one turn allows. */
+  /** Schedule another turn immediately, because this one could not finish the work. */
   | { type: 'again' }
 
-/** News: what has happened. It is only reported, to the log and to the program that embeds the server. */
+/** An effect that needs no action. It is only reported to the log and to the embedding program. */
 export type News =
   | { type: 'up'; kid: KidNumber }
   | { type: 'done' | 'cut' | 'skip'; kid: KidNumber; count: number }
   | { type: 'detached'; kid: KidNumber; id: number; text: string }
   | { type: 'client'; kid: KidNumber; seq: number; text: string }
   | { type: 'reported'; kid: KidNumber; count: number }
-  /** `idle` of those that are lost were parked. */
+  /** `idle` is the part of `lost` that was parked. */
   | { type: 'lost'; kid: KidNumber; lost: number; idle: number; unanswered: number; label: string }
   | { type: 'gone'; kid: KidNumber; early: boolean }
   | { type: 'leaving'; kid: KidNumber; reason: string }
-  /** It was not up in time, and was asked to end. */
+  /** The kid missed `readyTimeout` and was asked to exit. */
   | { type: 'tooSlow'; kid: KidNumber; detail: string }
   /** A primary is asked to end, because this worker or all of them have crashed during the start. */
   | { type: 'unitFailed'; kid: KidNumber; worker: KidNumber | undefined }
-  /** Its event loop has not turned for so many milliseconds, and that is allowed. */
+  /** The kid's event loop has been blocked for `lasted` ms, but it is not killed for that. */
   | { type: 'blocked'; kid: KidNumber; lasted: number }
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }
   | { type: 'overloadBegan'; held: HeldConnection[] }
   | { type: 'overloadEnded'; lasted: number }
-  /** Kids serve the newest request first from now on, or no longer. */
+  /** Kids started or stopped serving the newest request first. */
   | { type: 'newestFirst'; on: boolean }
   | { type: 'listenerRests'; listener: ListenerNumber; code: string; kid?: KidNumber }
-  /** A listener was changed. If there is a `code`, it could not be repaired, and the server should stop. */
+  /**
+   * A kid tampered with a listener. If `code` is set, the repair failed and the server should stop.
+   */
   | ({ type: 'meddled' } & Meddled)
-  /** Kids have failed again and again: `early` before they were up, otherwise after. */
+  /**
+   * Kids keep failing, so spawns back off for `rest` ms. `early`: they died before they were up.
+   */
   | { type: 'spawnsRest'; rest: number; early: boolean }
   | { type: 'poolFull'; kids: number }
-  /** The pool would grow beyond so many kids, but memory does not allow it. Said once. */
+  /** The pool needs more than `kids` kids, but there is not enough memory. Reported once. */
   | { type: 'memoryShort'; kids: number; memory: Memory }
   | { type: 'reloaded'; generation: number }
-  /** The first of the new kids has failed; the generation is given up. */
+  /** The first kid of the new generation failed, so the generation is abandoned. */
   | { type: 'reloadFailed'; generation: number; kid: KidNumber }
-  /** Some of the new kids serve, but no further one comes up. Others will be tried. */
+  /** Some new kids are serving, but further ones fail to start. The reload keeps trying. */
   | { type: 'reloadStuck'; generation: number; kid: KidNumber }
   | { type: 'canaryBegan'; generation: number }
   /** The first kid of the release under test serves clients. */
@@ -248,7 +278,9 @@ export type News =
       durationMs: number
       isPromoted: boolean
     } & Evidence)
-  /** The output of `kid` may explain the failure. Unless `isBeside`, the new kids still serve. */
+  /**
+   * The output of `kid` may explain the failure. Unless `isSideBySide`, the new kids keep serving.
+   */
   | {
       type: 'canaryFailed'
       generation: number
@@ -260,17 +292,19 @@ export type News =
       isBeside: boolean
     }
   | { type: 'canaryAborted'; generation: number; why: string }
-  /** No program listens there any more. */
+  /** No program listens on this listener any more. */
   | { type: 'unserved'; listener: ListenerNumber }
   | { type: 'resized'; maxKids: number }
   | { type: 'parked' }
   | { type: 'shed'; listener: ListenerNumber; count: number }
   | { type: 'stopped' }
 
-/** What the owner of the parent is told: all news, and these actions once they are done. What could not be done is not told. */
+/**
+ * What the parent's owner receives: all notifications, plus these actions once they have succeeded.
+ */
 export type ToldEffect = News | Extract<Action, { type: 'order' | 'kill' | 'unpark' }>
 
-/** One of the oldest connections held, for the line that tells of an overload; `age` in milliseconds. */
+/** One of the oldest open connections, for the overload log line. `age` is in milliseconds. */
 export interface HeldConnection {
   kid: KidNumber
   age: number

@@ -1,14 +1,14 @@
-/** Bounds the notices to a kid that says nothing: pressure, and room in other kids. Asked before each of them. */
+/** Limits the notices (`pressure`, `room`, `rebalance`) that are sent to a silent kid. */
 
 import type { Kid } from './kids/kid-record.js'
 
 /**
- * How many notices a kid gets at most without saying anything. It may be blocked and read none of them. Its command pipe
- * holds 278 of them if the kid has another user, and it would be killed if the pipe were full.
+ * A silent kid may be blocked and not reading its pipe. The command pipe holds 278 notices if the
+ * kid runs as another user, and a kid with a full pipe would be killed.
  */
 const mostUnheard = 100
 
-/** Whether a kid may be sent one more notice. Then counts it. */
+/** Counts one more notice to a kid. Returns false if the limit is reached, and none may be sent. */
 export function mayNotify(kid: Kid): boolean {
   if (kid.unheard >= mostUnheard) return false
   kid.unheard++

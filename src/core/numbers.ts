@@ -1,7 +1,7 @@
-/** The numbers of kids and listeners. Each has a type of its own, so that they cannot be confused. */
+/** Branded types for kid and listener numbers, so that the two cannot be mixed up. */
 
-/** A kid's number, from 1. Never used again. */
+/** A kid's number, starting at 1. Never reused. */
 export type KidNumber = number & { readonly of?: 'kid' }
 
-/** A listener's number: its position in the option `listen`, from 0. */
+/** A listener's number: its 0-based position in the `listen` option. */
 export type ListenerNumber = number & { readonly of?: 'listener' }

@@ -1,4 +1,6 @@
-/** The accept round: `step(state, event, now)` returns what to do about an event. The heart; read it from top to bottom. */
+/**
+ * The accept round: `step(state, event, now)` returns the effects of an event. Start reading here.
+ */
 
 import type { Status } from '../protocol/statuses.js'
 import { abortCanary, noteKidGone, onReload, onResponses, reviewCanary } from './canary/canary.js'
@@ -38,29 +40,34 @@ import { isWorker } from './units/members.js'
 import { onFork, onProgramReady, onWorkerExit, superviseUnits } from './units/units.js'
 
 /*
- * The parent passes in events as they come, and a `turn` once in every turn of its event loop, in the check phase. Events
- * only record facts; orders go out in the turn. So the round knows every status that has arrived before it chooses kids.
+ * The parent passes in events as they occur, plus one `turn` event in the check phase of each event
+ * loop turn. Events only record facts; orders go out in the turn. So the round has seen every
+ * received status before it chooses kids.
  *
  * The rules of the round:
- *   1. A listener is watched only while its backlog is empty and it has no open order. When it becomes readable, the watch
- *      ends. From then on the length of the backlog is read once a turn, until it is empty again.
- *   2. A listener never promises more connections than wait in its backlog. So no two kids are ordered for one connection.
- *      census.ts counts what is promised, and orders.ts keeps the orders.
- *   3. A kid has one order at a time, and none once it is leaving: `shareOut` in choose.ts chooses only idle kids. If there
- *      are none and connections wait, busy kids get standing orders for their next free slots, which promise nothing. So
- *      do quick kids: standing-orders.ts.
- *   4. A late order does not hold up its listener. Other kids are ordered for what still waits, each time twice as many as
- *      before. The late kid gets no order until it has answered. If its event loop turns, it is killed after acceptTimeout;
- *      hanging.ts has what becomes of it otherwise. `expire` in deadlines.ts finds late orders; `onStatus` in statuses.ts
- *      takes the answers.
- *   5. If there is nothing to accept, the listener is watched again or rests. It never causes a busy loop: `rest` and
- *      `retryLater` in resting.ts.
+ *   1. A listener is watched only while its backlog is empty and it has no open order. When it
+ *      becomes readable, the watch ends, and the backlog length is read once per turn until it is 0
+ *      again.
+ *   2. Orders never reserve more connections than are in the backlog, so no two kids are ordered
+ *      for one connection. orders.ts keeps the orders, and census.ts counts the reservations.
+ *   3. A kid has one order at a time, and none once it is leaving: `assignConnections` in choose.ts
+ *      picks only idle kids. If there are none and connections wait, busy kids get standing orders
+ *      for their next free slots, which reserve nothing. So do quick kids: see standing-orders.ts.
+ *   4. A late order does not hold up its listener. Other kids are ordered for the remaining
+ *      connections, twice as many each time. The late kid gets no order until it has answered. If
+ *      its event loop is turning, it is killed after acceptTimeout; otherwise see blocked-kids.ts.
+ *      `enforceDeadlines` in deadlines.ts finds late orders, and `onStatus` in statuses.ts handles
+ *      the answers.
+ *   5. If there is nothing to accept, the listener is watched again or backs off, so it never
+ *      causes a busy loop: see `backOff` and `retryLater` in backoff.ts.
  *
- * The state belongs to the caller and is changed in place. Nothing else is read or written: no clock, no descriptor. The
- * same state, event and time always give the same effects.
+ * The state belongs to the caller and is mutated in place. There is no other I/O: no clock and no
+ * file descriptor. The same state, event and time always produce the same effects.
  */
 
-/** Handles one event at `now` (milliseconds of a clock that never goes back). Returns what to do, in order. */
+/**
+ * Handles one event at `now` (monotonic milliseconds). Returns the effects to perform, in order.
+ */
 export function step(state: State, event: Event, now: number): Effect[] {
   const begun = newStep(state, now)
   noteSleep(state, now)
@@ -70,7 +77,7 @@ export function step(state: State, event: Event, now: number): Effect[] {
   return begun.effects
 }
 
-/** What each event does. */
+/** The handler for each event type. */
 const reactions: {
   readonly [Type in Event['type']]: (step: Step, event: Extract<Event, { type: Type }>) => void
 } = {
@@ -114,7 +121,8 @@ const reactions: {
   recycle({ state }, { kid: number, reason = 'asked' }) {
     const kid = state.kids.get(number)
     if (kid === undefined || isGoing(kid) || isFrozen(state)) return
-    // A limit is checked again in a second. In an overload, a cold kid would make it worse.
+    // Do not recycle for a limit during an overload, where a cold kid would make it worse. The
+    // limit is checked again in a second.
     if (reason === 'asked' || !state.isNewestFirst) replaceSoon(kid, reason)
   },
   kill(step, { kid: number }) {
@@ -156,7 +164,8 @@ function onShed(step: Step, { listener: number, count, code }: Extract<Event, { 
   if (count > 0) effects.push({ type: 'shed', listener: number, count })
   if (code !== undefined) rest(step, listener, code)
   else if (count === 0) {
-    // Connections seem to wait, but there was nothing to accept. Do not try again in the very next turn.
+    // The backlog seemed non-empty, but accept() found nothing. Back off instead of retrying next
+    // turn.
     retryLater(step, listener)
     listener.restUntil = listener.retryAt
   }
@@ -167,7 +176,7 @@ function hear(step: Step, kid: Kid, status: Status): void {
   const wrong = onStatus(step, kid, status)
   if (wrong !== undefined) killKid(step, kid, 'protocol', wrong)
   else if (kid.stage !== 'killed') {
-    // It goes on, and has read what it was told.
+    // The kid is responsive, so it has read its notices.
     kid.unheard = 0
     kid.heardAt = step.now
     if (kid.ping !== undefined) hearPinged(kid, kid.ping, status, step.now)
@@ -176,18 +185,18 @@ function hear(step: Step, kid: Kid, status: Status): void {
 }
 
 /*
- * A kid has closed its pipes. Treat it as leaving: order it no more. Usually it is already dead and is reaped in a moment.
- * If it lives on, the parent cannot talk to it, and kills it.
+ * A kid has closed a pipe, so treat it as leaving and give it no more orders. Usually it is already
+ * dead and about to be reaped. If it keeps running, it is unreachable and gets killed.
  */
 function hangUp(step: Step, kid: Kid): void {
   const { acceptTimeout } = step.state.settings
-  // Also if that was known before it came up. Otherwise it would be ordered again and again.
+  // Do this even if the hangup was seen before the kid came up, or it would be ordered repeatedly.
   if (kid.stage === 'up') partWith(step, kid, acceptTimeout, 'closed its pipe')
   if (kid.stage === 'killed' || kid.hungUp) return
   kid.hungUp = true
   if (kid.stage !== 'pending') return
-  // If the kid is not up yet, it stays pending. Otherwise it would be replaced before its death counts in the restart
-  // budget.
+  // A pending kid stays pending. Otherwise it would be replaced before its death counts against the
+  // restart budget.
   kid.deadline = Math.min(kid.deadline, step.now + acceptTimeout)
   kid.overdue = 'closed its pipe'
 }
@@ -212,7 +221,8 @@ function turn(step: Step, depths: readonly number[]): void {
 }
 
 /**
- * Orders kids for all listeners. The listeners take turns at being first. Returns how many connections of each are left.
+ * Orders kids for all listeners, rotating which one goes first. Returns the unserved connections
+ * per listener.
  */
 function dispatchAll(step: Step, depths: readonly number[]): number[] {
   const { state, now } = step
@@ -246,7 +256,7 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   }
   findings.accused.length = 0
   if (depth < 0) {
-    // The check once a second repairs and reports that.
+    // The once-per-second listener check repairs and reports this.
     rest(step, listener)
     return 0
   }
@@ -266,7 +276,7 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
   findings.lapsed = false
   const part = Math.floor(waiting / staying)
   let unserved = waiting
-  // What nobody is ordered for yet, and none of these kids will be.
+  // Connections that neither an existing order nor one of these assignments covers.
   let spare = waiting - standing
   for (const { count } of shares) spare -= count
   for (const { kid, count: share, isForQueue } of shares) {
@@ -280,7 +290,7 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
     }
   }
   if (out === 0 && unserved === waiting && (isQueued ? hasFoundNothing : hasAnyAt)(step, number)) {
-    // Every kid that may be ordered has answered 0 in this attempt.
+    // Every available kid has answered 0 in this attempt.
     retryLater(step, listener)
   }
   return Math.max(0, unserved)
@@ -288,17 +298,19 @@ function dispatch(step: Step, listener: ListenerState, depth: number): number {
 
 function watch({ state, effects }: Step, listener: ListenerState): void {
   newAttempt(listener)
-  // The backlog is empty, so none of the noted connections waits any more.
+  // The backlog is empty, so the arrival samples are obsolete.
   listener.tail.length = 0
-  // While stopping, the backlog is read after each answer, and new connections are not served. So the poller is not needed.
+  // While stopping, the backlog is read after each answer and new connections are not served, so no
+  // polling is needed.
   if (state.phase !== 'running') return
   listener.watched = true
   effects.push({ type: 'watch', listener: listener.number })
 }
 
 /*
- * A kid has answered 0 although connections waited. That may be bad luck. But if it happens three times in a row, and other
- * kids accept from the same backlog each time before it is asked again, the kid is at fault. If nobody accepts, no kid is.
+ * Counts answers of 0 that came while connections were waiting. One may be bad luck. After three in
+ * a row, with other kids accepting from the same backlog in between, the kid is at fault. If no kid
+ * accepts, none is blamed.
  */
 function countEmptyAnswers(step: Step, listener: ListenerState, depth: number): void {
   const { number, findings, accepted } = listener
@@ -313,7 +325,7 @@ function countEmptyAnswers(step: Step, listener: ListenerState, depth: number): 
     kid.acceptedThen[number] = accepted
     listener.hasSuspects = true
     if (times < 3) continue
-    // Kids with late or standing orders may have taken these connections, and have not said so yet.
+    // Kids with late or standing orders may have taken these connections without reporting it yet.
     if (times < 3 + unansweredOf(step.state, number) - promised) continue
     const detail = `accepted nothing ${times} times in a row while other kids accepted connections`
     killKid(step, kid, 'accepts nothing', detail)

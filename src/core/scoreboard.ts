@@ -1,4 +1,4 @@
-/** The parent's whole memory: kids, listeners and counters. Made once, and changed only by the step function. */
+/** The state of the core: kids, listeners and counters. Only the step function changes it. */
 
 import { InternalError } from '../errors.js'
 import type { Canary } from './canary/canary-record.js'
@@ -11,20 +11,20 @@ import type { Memory } from './pool/memory.js'
 import { newLull, newRhythm } from './pool/pool.js'
 import type { CoreSettings } from './settings.js'
 
-/** What a server does. */
+/** The lifecycle phase of a server. */
 export type Phase =
-  | 'running' // kids start or serve
-  | 'parked' // no kids, the listeners are kept
-  | 'draining' // a graceful stop serves the connections that wait
-  | 'leaving' // the listeners are closed, kids finish
-  | 'stopped' // every kid has ended
+  | 'running' // kids are starting or serving
+  | 'parked' // no kids, but the listeners stay open
+  | 'draining' // a graceful stop is serving the backlog
+  | 'leaving' // the listeners are closed, and kids are finishing their connections
+  | 'stopped' // every kid has exited
 
-/** The whole state. Each group belongs to one file. Fields that several files change stand outside the groups. */
+/** The whole state. Each nested group is owned by one file; shared fields are at the top level. */
 export interface State extends ReturnType<typeof newState> {}
 
 const never = Number.POSITIVE_INFINITY
 
-/** The state of a server that has not done anything yet. */
+/** Creates the initial state of a server. */
 export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
   return {
     settings,
@@ -36,82 +36,93 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     counters: newCounters(),
     /** The next numbers for kids and orders, and the highest `lastIdle` of a kid. */
     numbers: { nextKid: firstKid, nextSeq: 1, lastIdle: 0 },
-    /** When the next turn is needed, even if nothing happens until then. Found at the end of each turn. */
+    /** When the next turn must run even without an event. Computed at the end of each turn. */
     due: never,
-    /** When the last step was taken, and when the parent last woke from a sleep. Used by clock.ts. */
+    /**
+     * When the last step ran, and when the parent last resumed from a suspension. See
+     * deadline-clock.ts.
+     */
     lastStep: 0,
     wokeAt: Number.NEGATIVE_INFINITY,
-    /** When to look next whether the event loops of kids turn. Belongs to hanging.ts. */
+    /** When to check for blocked kids next. Owned by blocked-kids.ts. */
     nextLook: never,
-    /** The state of the pool. Belongs to sizing.ts. */
+    /** The state of the pool. Owned by sizing.ts. */
     pool: {
-      /** How many first kids must still be spawned. */
+      /** How many initial kids of a start or reload have yet to be spawned. */
       firstKids: settings.startKids,
-      /** Whether any kid has ever been up. A pool that starts without kids does not have to show first that kids come up. */
+      /** Whether any kid has ever been up. True from the start for a pool that starts empty. */
       everUp: settings.startKids === 0,
       /** When a kid was last spawned. */
       lastSpawn: Number.NEGATIVE_INFINITY,
       budget: newRestartBudget(),
       faults: noFaults(),
       rhythm: newRhythm(),
-      /** How many connections kids have taken since the last turn for which they had no slot. */
+      /** Connections that kids have accepted beyond their slots since the last turn. */
       excess: 0,
       lull: newLull(),
-      /** Whether it was reported that the pool has its largest size. */
+      /** Whether `poolFull` has been reported. */
       saidFull: false,
-      /** What is known of the memory; undefined if it does not limit the pool. */
+      /** The latest memory reading; undefined if memory does not limit the pool. */
       memory: undefined as Memory | undefined,
-      /** Whether it was reported that it does. */
+      /** Whether `memoryShort` has been reported. */
       saidShort: false,
-      /** While a kid with a lower number is up, the pool is frozen. Belongs to freeze.ts. */
+      /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */
       frozenBefore: 0 as KidNumber,
     },
-    /** Overload: connections wait, and no kid can accept them. Belongs to overload.ts. */
+    /** Overload: connections are waiting, and no kid can accept them. Owned by overload.ts. */
     overload: {
-      /** When the present overload began; undefined if there is none. */
+      /** When the current overload began; undefined if there is none. */
       began: undefined as number | undefined,
-      /** Since when clients wait although no kid is free or starting. Late kids may have room. */
+      /**
+       * Since when clients have been waiting with no kid idle or starting. Late kids may still have
+       * room.
+       */
       unattendedSince: undefined as number | undefined,
-      /** When there was last an overload. */
+      /** When an overload was last observed. */
       lastSeen: 0,
       /** Whether a slot has been free since then. */
       hadRoom: true,
       /** When the reported overload began; undefined if none is reported. */
       announced: undefined as number | undefined,
-      /** Milliseconds of overload so far, without the present period. */
+      /** Total milliseconds of overload, excluding the current period. */
       total: 0,
-      /** When kids were last told of pressure, and whether that was in the present period. */
+      /** When `pressure` was last sent, and whether that was in the current period. */
       pressedAt: Number.NEGATIVE_INFINITY,
       pressed: false,
     },
-    /** Whether clients are giving up, so that requests are queued in kids. Belongs to newest-first.ts. */
+    /**
+     * LIFO mode: clients are giving up, so requests are queued in kids. Owned by newest-first.ts.
+     */
     isNewestFirst: false,
     /** Whether a program has ever forked. Otherwise a turn need not search for units. */
     hasUnits: false,
-    /** The generations of kids. Belongs to generations.ts. */
+    /** The generations of kids. Owned by generations.ts. */
     generations: {
-      /** The generation of new kids, and the last number that was given to a generation. */
+      /** The generation that new kids belong to, and the highest generation number so far. */
       current: 1,
       last: 1,
-      /** The last generation of which a kid has been up; 0 if there is none. */
+      /** The latest generation that has had a kid up; 0 if there is none. */
       proven: 0,
       /** The generations whose program forks, of the current one and the one before. */
       forking: [] as readonly number[],
       reload: undefined as Reload | undefined,
-      /** The release that is under test. Belongs to canary.ts. */
+      /** The release under test. Owned by canary.ts. */
       canary: undefined as Canary | undefined,
     },
-    /** When the last request came, and how many responses kids have counted. For canary.ts. */
+    /**
+     * The time of the last request, and the number of responses that kids have counted. For
+     * canary.ts.
+     */
     traffic: { lastAt: Number.NEGATIVE_INFINITY, responses: 0 },
-    /** How the server ends. Belongs to stopping.ts. */
+    /** The state of a stop or handover. Owned by stopping.ts. */
     ending: {
       /** When the stop began. */
       since: never,
-      /** While stopping: every kid must be gone by then. */
+      /** While stopping: the deadline by which every kid must have exited. */
       stopBy: never,
-      /** Nobody waits for what kids have. */
+      /** A quick stop: open connections are dropped. */
       isQuick: false,
-      /** None of the first kids came up, and the server has stopped itself. */
+      /** None of the initial kids came up, so the server stopped itself. */
       gaveUp: false,
       /** Another parent serves the listeners now. */
       handedOver: false,
@@ -119,45 +130,43 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
   }
 }
 
-/** A reload that is under way. */
+/** A reload in progress. */
 export interface Reload {
-  /** The old generation and settings. */
+  /** The previous generation and its settings, for a rollback. */
   from: number
   settings: CoreSettings
   /** Whether a new kid has been up. */
   up: boolean
-  /** How many of the new ones may be starting at once. */
+  /** How many new kids may be starting at once. */
   most: number
-  /** How many did not come up since the last that did. */
+  /** Consecutive new kids that failed to start. */
   failures: number
-  /** When all clients go to the new ones together. */
+  /** With `reloadStep: 'all'`: when all clients switch to the new kids. */
   switchAt: number | undefined
-  /** It has failed its check and cannot be taken back. It replaces no further kid. */
+  /** The reload failed its canary and cannot be rolled back. It replaces no more kids. */
   isHalted: boolean
 }
 
-/**
- * The record of a kid. Throws InternalError for an unknown number, because the parent only uses numbers of its own kids.
- */
+/** Returns a kid's record. An unknown number is a bug in the parent, and throws InternalError. */
 export function kidOf(state: State, number: KidNumber): Kid {
   const kid = state.kids.get(number)
   if (kid === undefined) throw new InternalError(`no kid ${number} in the scoreboard`)
   return kid
 }
 
-/** The record of a listener. */
+/** Returns a listener's record. Throws InternalError for an unknown number. */
 export function listenerOf(state: State, number: ListenerNumber): ListenerState {
   const listener = state.listeners[number]
   if (listener === undefined) throw new InternalError(`no listener ${number}`)
   return listener
 }
 
-/** Whether the server has closed its listeners, and opens no more. */
+/** Whether the server has closed its listeners for good. */
 export function hasClosedAll({ phase }: State): boolean {
   return phase === 'leaving' || phase === 'stopped'
 }
 
-/** Whether a kid can be asked about its connections: who the clients are, and what those that are detached do. */
+/** Whether a kid has clients or detached connections to report, and can still be reached. */
 export function mayAsk(kid: Kid): boolean {
   const hasNews = kid.detached > 0 || (kid.tellsClients && kid.held > 0)
   return hasNews && kid.stage !== 'killed' && !kid.hungUp
@@ -167,6 +176,7 @@ export function mayAsk(kid: Kid): boolean {
 export function wantsDepth(state: State, number: ListenerNumber, now: number): boolean {
   const listener = listenerOf(state, number)
   if (!listener.open || listener.watched || !state.settings.commanded) return false
-  // While the server stops, connections may still wait at a listener that rests. They must be served.
+  // During a stop, the connections in the backlog must be served even if the listener is backing
+  // off.
   return now >= listener.restUntil || state.phase === 'draining'
 }

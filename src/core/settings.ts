@@ -1,41 +1,55 @@
-/** The part of the options that the core uses. Made by the parent at the start and at each reload. */
+/**
+ * The subset of the options that the core uses. The parent builds it at startup and on each reload.
+ */
 
 import type { NamesReadBy, Options } from '../options/registry.js'
 
-/** If an option is off, never or without limit, its value here is `Infinity`. */
+/** An option that is off, 'never' or unlimited has the value `Infinity` here. */
 type Limit<Value> = Exclude<Value, undefined | 'never'>
 
-/** The options that the core reads, by name, and values that follow from other options. Durations are in milliseconds. */
+/** The options that the core reads, plus derived values. Durations are in milliseconds. */
 export type CoreSettings = { [Name in NamesReadBy<'core'>]: Limit<Options[Name]> } & {
-  /** Whether a kid that is not up in time hears that it must end before it is killed: a program may have to clean up. */
+  /**
+   * Whether a kid that misses `readyTimeout` is sent `leave` before SIGKILL, so that its program
+   * can clean up.
+   */
   asksFirst: boolean
-  /** For each listener that is there at the start, whether the length of its backlog can be read. */
+  /** Per initial listener: whether the length of its backlog can be read. */
   depthKnown: readonly boolean[]
-  /** Whether programs open their listeners themselves. Then each kid has only those that its program has asked for. */
+  /**
+   * Whether programs call listen() themselves. Each kid then serves only the listeners that it
+   * requested.
+   */
   programsListen: boolean
-  /** The smallest number of kids: the size of a fixed pool. */
+  /** The minimum number of kids: the size of a fixed pool. */
   leastKids: number
-  /** Whether preforkd's own kid ends a connection that takes too long, instead of the parent. */
+  /**
+   * Whether the kid runtime enforces `connectionTimeout`, instead of the parent killing the kid.
+   */
   kidEndsConnections: boolean
   /**
-   * Whether a kid serves its connections one after another. Then its slots are the size of a batch: it takes the next order
-   * when it has served all of them, and the time for each begins when the one before has ended.
+   * Whether a kid serves its connections sequentially. Its slots are then a batch size: it takes
+   * the next order after the whole batch, and each connection's timeout starts when the previous
+   * one ends.
    */
   inTurn: boolean
-  /** Whether kids may have idle connections, and so must hear when other connections wait in vain. */
+  /** Whether kids may have idle connections, and so need `pressure` notices during an overload. */
   pressure: boolean
   /**
-   * False for servers that accept by themselves: they get no orders, their listeners are not watched, and they count as up
-   * after a while.
+   * False for servers that call accept() themselves: they get no orders, their listeners are not
+   * watched, and they count as up after a fixed delay.
    */
   commanded: boolean
-  /** Whether the first kid of a generation starts alone, and the others when it is up. */
+  /** Whether the first kid of a generation starts alone, and the others only once it is up. */
   startsAlone: boolean
-  /** Whether acceptTimeout and hangTimeout were given. Otherwise they depend on a kid's slots: see patience.ts. */
+  /**
+   * Whether the user set acceptTimeout and hangTimeout. If not, their effect depends on the kid's
+   * slots: see timeouts.ts.
+   */
   acceptGiven: boolean
   hangGiven: boolean
-  /** Whether drainGrace was given. Otherwise idle connections have less in a stop. */
+  /** Whether the user set drainGrace. If not, idle connections get less time during a stop. */
   graceGiven: boolean
-  /** The shortest time between two spawns. */
+  /** The minimum time between two spawns. */
   spawnGap: number
 }

@@ -1,4 +1,7 @@
-/** Handles every line from a kid, in every state. A line is checked first, so a wrong one changes nothing. */
+/**
+ * Handles the status lines from kids. Each line is validated first, so an invalid one changes
+ * nothing.
+ */
 
 import { MAX_REPORTED, PARKED_SEQ } from '../protocol/limits.js'
 import { STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
@@ -20,7 +23,10 @@ import { listenerOf } from './scoreboard.js'
 import type { Step } from './step.js'
 import { isWorker, leaderOf, workersOf } from './units/members.js'
 
-/** Handles one line. Returns why the kid broke the protocol, or undefined. Lines of a killed kid are ignored. */
+/**
+ * Handles one status line. Returns the protocol violation, if any. Lines from a killed kid are
+ * ignored.
+ */
 export function onStatus(step: Step, kid: Kid, status: Status): string | undefined {
   const { state, effects } = step
   if (kid.stage === 'killed') return undefined
@@ -131,7 +137,8 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     case 'leaving':
       if (kid.saidLeaving) return 'sent leaving twice'
       kid.saidLeaving = true
-      // Programs send themselves SIGTERM, or close their server, when they catch a fatal error.
+      // Not an expected exit: programs send themselves SIGTERM, or close their server, after a
+      // fatal error.
       if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING) kid.isDismissed = true
       finishSoon(step, kid)
       effects.push({ type: 'leaving', kid: kid.number, reason: status.reason })
@@ -144,7 +151,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   }
 }
 
-/** A kid is up. Also called for servers that say nothing, once they have lived for a while. */
+/** Marks a kid as up. Also called for servers without the protocol, after a fixed delay. */
 export function comeUp(step: Step, kid: Kid, slots: number): void {
   const { state, now, effects } = step
   const leader = leaderOf(state, kid)
@@ -166,7 +173,7 @@ export function comeUp(step: Step, kid: Kid, slots: number): void {
   const settings = settingsOfKid(state, kid)
   kid.fullAt = settings.inTurn ? 1 : slots
   kid.patience = patienceWith(settings, slots, kid.takesPings)
-  // If the kid was told to leave before it was up, it goes on leaving.
+  // A kid that was sent `leave` before it was up keeps draining.
   if (kid.stage === 'pending') {
     kid.deadline = Number.POSITIVE_INFINITY
     enter(step, kid, 'up')
@@ -184,7 +191,7 @@ export function comeUp(step: Step, kid: Kid, slots: number): void {
   takeOver(step, kid)
 }
 
-/** `code`: why the last accept failed, if that is known. */
+/** Handles the answer to an order. `code` is the errno of the last accept(), if known. */
 function takeAnswer(
   step: Step,
   kid: Kid,
@@ -196,7 +203,7 @@ function takeAnswer(
   const { counters } = state
   const { faults } = state.pool
   const listener = listenerOf(state, order.listener)
-  // The kid will accept more for this order.
+  // A standing order stays open while the kid has more to accept.
   const lasts = order.isStanding && code === undefined && count > 0 && count < order.count
   if (lasts) spendOrder(state, kid, order, count, now)
   else endOrder(state, kid, order)
@@ -208,14 +215,15 @@ function takeAnswer(
     listener.accepted += count
     listener.taken += count
     listener.toServe -= count
-    // If a kid accepts some connections and then lacks a resource, the shortage is not over.
+    // If accept() ran out of a resource after some connections, the shortage is not over.
     newAttempt(listener, code === undefined || classOfAcceptError(code) === 'nothing')
     kid.emptyAnswers[order.listener] = 0
     kid.atFault = false
     const leader = leaderOf(state, kid)
     if (leader !== undefined) leader.atFault = false
     if (faults.rest > 0 && kid.number >= faults.newFrom) noteUp(faults)
-    // These do not count for maxConnections, so that no kid is recycled in an overload.
+    // Queued connections do not count toward maxConnections, so that no kid is recycled in an
+    // overload.
     if (order.isForQueue) kid.parked += count
     else {
       kid.taken += count
@@ -224,14 +232,14 @@ function takeAnswer(
   } else {
     counters.empty++
     kid.isQuick = false
-    // An empty answer to a late order is normal, because another kid was ordered meanwhile; or, the other way round, the late
-    // kid has accepted. It is also normal if a parked connection had taken the kid's last slot.
+    // An empty answer is normal if the order was late (another kid was ordered meanwhile), if a
+    // late kid took the connection, or if a resumed connection took the kid's last slot.
     if (!order.late && !order.excused && order.seq >= listener.trustedBefore) {
       kid.emptyAttempt[order.listener] = listener.attempt
-      // A leaving kid has closed its listeners. If a resource was missing, or the client has withdrawn the connection, the answer
-      // says nothing about the backlog.
+      // The answer says nothing about the backlog if the kid is leaving (it has closed its
+      // listeners), a resource was short, or the client aborted.
       const isEmpty = code === undefined || saysEmpty(code)
-      // Orders for queues are for more than waits, so one kid often leaves nothing for the next.
+      // Queue orders ask for more than is waiting, so one kid often leaves nothing for the next.
       const isSuspect = isEmpty && kid.stage !== 'leaving' && !order.isForQueue
       if (isSuspect) listener.findings.emptied.push(kid.number)
     }
@@ -249,11 +257,13 @@ function takeFailure(step: Step, kid: Kid, order: Order, code: string): void {
   if (!listener.open || concerned === 'nothing') return
   if (concerned === 'system') rest(step, listener, code)
   else if (concerned === 'kid') {
-    // One that stretches has many clients that would have to come back, and goes on for them.
+    // An overcommitted or queueing kid has many clients that would have to reconnect, so keep it
+    // running.
     if (kid.stretches || order.isForQueue) rest(step, listener, code)
     else tellToLeave(step, kid, `accept failed with ${code}`)
   } else if (code === 'EINVAL') {
-    // Accept also fails like this if another kid has shut the listener down. The next turn reads the backlog and finds out.
+    // accept() also returns EINVAL if another kid has shut the listener down. The next turn reads
+    // the backlog to find out.
     listener.findings.accused.push(kid.number)
   } else killKid(step, kid, 'bad listener', `its accept failed with ${code}`)
 }

@@ -1,33 +1,33 @@
-/** What one step works with. Made by `step` in round.ts, and passed on to whoever has a part in it. */
+/** The context of one step. `step` in round.ts creates it and passes it to every handler. */
 
 import { type Census, takeCensus } from './census.js'
 import type { Effect } from './events.js'
 import type { State } from './scoreboard.js'
 
-/** One event, and all that follows from it. */
+/** The context for handling one event. */
 export interface Step {
   readonly state: State
-  /** The time, in milliseconds of a clock that never goes back. */
+  /** The current time, in monotonic milliseconds. */
   readonly now: number
-  /** What the parent is to do, in order. */
+  /** The effects for the parent to perform, in order. */
   readonly effects: Effect[]
-  /** In a turn: when the next one is needed for something else than a kid's deadline. */
+  /** When the next turn is needed for anything other than a kid's deadline. */
   wakeAt: number
-  /** The last count, until a kid is added, goes on in its life, or gets an order. */
+  /** The cached census. Cleared when a kid is added, changes stage or gets an order. */
   census: Census | undefined
 }
 
-/** A step that has not done anything yet. */
+/** Creates an empty step. */
 export function newStep(state: State, now: number): Step {
   return { state, now, effects: [], wakeAt: Number.POSITIVE_INFINITY, census: undefined }
 }
 
-/** Asks for a turn at `at`. Each turn asks anew. */
+/** Schedules a turn no later than `at`. The request must be repeated in every turn. */
 export function wake(step: Step, at: number): void {
   if (at < step.wakeAt) step.wakeAt = at
 }
 
-/** The present count of kids, orders and connections. For the decisions of a turn. */
+/** The current counts of kids, orders and connections, cached within the step. */
 export function census(step: Step): Census {
   step.census ??= takeCensus(step.state)
   return step.census

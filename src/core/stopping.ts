@@ -1,4 +1,4 @@
-/** How the server stops: serves the connections that wait, then lets every kid leave. Asked while the server stops. */
+/** Stopping, parking and handover. A graceful stop serves the backlog, then drains every kid. */
 
 import { giveUpReload } from './kids/generations.js'
 import { partWith, quickTimeout, tellAllToLeave, tellToQuit } from './kids/leaving.js'
@@ -22,7 +22,8 @@ export function beginStop(step: Step, graceful: boolean, depths: readonly number
   state.ending.since = now
   unwatchAll(step)
   state.listeners.forEach((listener, number) => {
-    // An open order may or may not have taken its connections from the backlog yet, so count them too.
+    // An open order may not have taken its connections from the backlog yet, or may have; count
+    // them too.
     listener.toServe = !state.settings.commanded
       ? 0
       : listener.depthKnown
@@ -31,7 +32,7 @@ export function beginStop(step: Step, graceful: boolean, depths: readonly number
   })
 }
 
-/** Kids that have been replaced may have more time than a stop. */
+/** Sets the stop's deadline, and applies it to replaced kids, whose drain timeout may be longer. */
 function hurryLeaving(step: Step): void {
   const { ending, settings, kids } = step.state
   ending.stopBy = Math.min(ending.stopBy, step.now + settings.stopTimeout)
@@ -41,9 +42,9 @@ function hurryLeaving(step: Step): void {
 }
 
 /**
- * While draining: tells all kids to leave and closes the listeners, once one of these is true: all waiting connections were
- * taken, no kid is left to take them, or the time is over. If the length of a backlog is unknown, it counts as taken when
- * it was seen empty.
+ * Continues a graceful stop. Drains all kids and closes the listeners once the backlog is served,
+ * no kid is left to serve it, or the deadline has passed. A backlog of unknown length counts as
+ * served when it has been seen empty.
  */
 export function drainOn(step: Step, depths: readonly number[]): void {
   const { listeners, ending } = step.state
@@ -60,7 +61,10 @@ export function drainOn(step: Step, depths: readonly number[]): void {
   closeListeners(step, depths)
 }
 
-/** Lets all kids leave, but keeps the listeners. New connections wait in the backlog until a reload. */
+/**
+ * Drains all kids, but keeps the listeners open. New connections wait in the backlog until a
+ * reload.
+ */
 export function park(step: Step): void {
   const { state, effects } = step
   if (state.phase !== 'running') return
@@ -71,7 +75,7 @@ export function park(step: Step): void {
   effects.push({ type: 'parked' })
 }
 
-/** Another parent serves the listeners now. Lets all kids leave, and leaves the waiting connections to that parent. */
+/** Drains all kids after a new parent has taken over. The backlog is left to that parent. */
 export function handOver(step: Step): void {
   const { state, now } = step
   if (state.phase !== 'running' && state.phase !== 'parked') return
@@ -81,14 +85,14 @@ export function handOver(step: Step): void {
   closeListeners(step, [], true)
 }
 
-/** Ends the stop if no kid is left. Call this whenever a kid has gone. */
+/** Completes the stop if no kid is left. Call this whenever a kid has exited. */
 export function endStop({ state, effects }: Step): void {
   if (state.phase !== 'leaving' || state.kids.size > 0) return
   state.phase = 'stopped'
   effects.push({ type: 'stopped' })
 }
 
-/** None of the first kids came up, so the server cannot start. Stops it. */
+/** Stops a server that cannot start, because none of its initial kids came up. */
 export function giveUp(step: Step, depths: readonly number[]): void {
   step.state.ending.gaveUp = true
   quitAll(step, depths)

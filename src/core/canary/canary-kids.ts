@@ -1,21 +1,23 @@
-/** Tells the kids of a canary from those of the old release. */
+/** Looks up the kids of a canary, and the settings that apply to them. */
 
 import type { Kid } from '../kids/kid-record.js'
 import type { State } from '../scoreboard.js'
 import type { CoreSettings } from '../settings.js'
 import type { Canary } from './canary-record.js'
 
-/** The kids of the release under test. */
+/** The kids that run the release under test. */
 export function kidsOfCanary({ kids }: State, { generation }: Canary): Kid[] {
   return [...kids.values()].filter((kid) => kid.generation === generation)
 }
 
-/** The settings that apply to a kid: a canary has its own. */
+/** The settings that apply to a kid. A canary kid uses those of its own release. */
 export function settingsOfKid({ generations, settings }: State, kid: Kid): CoreSettings {
   return generations.canary?.generation === kid.generation ? generations.canary.settings : settings
 }
 
-/** A kid has begun to serve connections, or requests on parked ones. */
+/**
+ * Records that a kid has started serving `count` connections, or requests on parked connections.
+ */
 export function noteTraffic(state: State, kid: Kid, count: number, now: number): void {
   state.traffic.lastAt = now
   const { canary } = state.generations

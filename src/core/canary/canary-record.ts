@@ -1,4 +1,4 @@
-/** The parent's record of a new release that has to prove itself on real traffic. */
+/** The state of a canary (a new release on trial with real traffic). */
 
 import type { KidNumber } from '../numbers.js'
 import type { CoreSettings } from '../settings.js'
@@ -6,41 +6,44 @@ import type { Evidence } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
-/** A release under test. Times are those of the parent's clock. */
+/** A release under test. Timestamps are on the parent's monotonic clock. */
 export interface Canary {
   readonly generation: number
   settings: CoreSettings
-  /** How long it is to last; 0 for the default check. */
+  /** How long the canary should run; 0 for the default check. */
   readonly durationMs: number
   /**
-   * Whether it runs as one extra kid beside the old generation, which is still the current one.
-   * With `reloadStep` 0 or 'all' it does not: the reload is under way, and waits for the verdict.
+   * True if the canary is one extra kid next to the old generation, which is still the current one.
+   * False with `reloadStep` 0 or 'all': the reload is already in progress and waits for the
+   * verdict.
    */
   readonly isBeside: boolean
   readonly beganAt: number
-  /** When its first kid came up. */
+  /** When the first canary kid came up. */
   upAt: number | undefined
-  /** When the present attempt began, and the number of good responses before it. */
+  /** When the current attempt began, and the number of good responses up to then. */
   attempt: { readonly upAt: number; readonly goodBefore: number } | undefined
-  /** When its kids were pinged, because the verdict is to pass it. */
+  /** When the canary kids were pinged as the last check before a pass. */
   pingedAt: number | undefined
-  /** No kid is spawned for it before this time. */
+  /** Restart backoff: no canary kid is spawned before this time. */
   spawnAt: number
-  /** The kid that crashed last, or else the one that came up last. */
+  /** The kid whose output may explain a failure: the last to crash, or else the last to come up. */
   witness: KidNumber | undefined
   fresh: Mutable<Evidence>
   old: Mutable<Evidence>
-  /** Whether the event `responses` brings the counts. Otherwise connections count as requests. */
+  /**
+   * Whether the counts come from `responses` events. If not, each connection counts as a request.
+   */
   countsResponses: boolean
-  /** Method and path of a request that has failed; empty if there is none. */
+  /** Method and path of a failed request; empty if there is none. */
   failingPath: string
-  /** The request counts from which its share of the traffic is measured. */
+  /** The baseline request counts from which the canary's traffic share is measured. */
   shareFrom: { readonly fresh: number; readonly old: number }
-  /** Whether it has had less than its share. */
+  /** Whether the canary has received less than its share of the traffic. */
   wantsTraffic: boolean
-  /** An operator has promoted it. */
+  /** An operator has promoted the canary. */
   isPromoted: boolean
-  /** Another reload or an upgrade waits for its end. */
+  /** Another reload or an upgrade is waiting for the canary to finish. */
   isAwaited: boolean
 }
 

@@ -1,4 +1,4 @@
-/** The life of a canary: a reload proves its release on real traffic before old kids leave. */
+/** Canary lifecycle: a reload tests its release on real traffic before the old kids are drained. */
 
 import type { Event } from '../events.js'
 import { adoptCanary, beginReload, endReload, haltReload } from '../kids/generations.js'
@@ -19,20 +19,20 @@ import { isServing, rebalance, updateShare } from './share.js'
 import { checkDurationMs, type Facts, judgeRelease, minCrashes } from './verdict.js'
 
 /*
- * The default check is a short canary. Usually a canary is one extra kid beside the pool, and the
- * old generation is still the current one: its settings apply, and its kids replace those that
- * end. If the canary passes, the reload proper begins. If it fails, there is nothing to restore.
+ * The default check is a short canary. Usually a canary is one extra kid next to the pool, and the
+ * old generation is still the current one: its settings apply, and kids that exit are replaced from
+ * it. If the canary passes, the actual reload begins. If it fails, there is nothing to restore.
  *
- * With `reloadStep` 0 or 'all' the releases must not run side by side. There the reload begins at
- * once, and the canary only delays its end.
+ * With `reloadStep` 0 or 'all' the two releases must not run side by side, so the reload begins
+ * immediately and the canary only delays its completion.
  */
 
-/** A server has no traffic if its last request was this long ago. */
+/** A server counts as having no traffic if its last request is this old. */
 const quietAfterMs = 2_000
-/** Fewer requests than this, all before the reload, are somebody trying the server out. */
+/** Fewer requests than this, all before the reload, are treated as manual tests, not as traffic. */
 const minRequestsOfTraffic = 10
 
-/** Begins a reload, with a canary if `check` asks for one and there is something to compare. */
+/** Begins a reload, with a canary if `check` requests one and there is traffic to compare. */
 export function onReload(step: Step, { settings, check }: Event & { type: 'reload' }): void {
   const { state, now, effects } = step
   const { generations } = state
@@ -58,16 +58,16 @@ function canCheck(
 ): boolean {
   const { reload } = state.generations
   if (state.phase !== 'running' || !state.pool.everUp) return false
-  // The parent sees nothing of servers that accept by themselves.
+  // The parent cannot observe the traffic of servers that call accept() themselves.
   if (!settings.commanded || !state.settings.commanded) return false
-  // After a reload that got stuck, there is no one old generation to run beside.
+  // A stuck reload leaves mixed generations, so there is no single baseline to compare with.
   if (reload !== undefined && (isBeside || !reload.up)) return false
   if (isBeside && durationMs > 0) return true
   const hasOldKids = [...state.kids.values()].some(({ stage }) => stage === 'up')
   return hasOldKids && now < state.traffic.lastAt + quietAfterMs
 }
 
-/** Whether a kid must be spawned for a canary that runs beside the pool. */
+/** Whether a side-by-side canary needs a kid spawned now. */
 export function needsCanaryKid(step: Step): boolean {
   const { canary } = step.state.generations
   if (!canary?.isBeside) return false
@@ -79,8 +79,8 @@ export function needsCanaryKid(step: Step): boolean {
 }
 
 /**
- * Whether even an on-demand pool must keep a kid. Without one, a long canary would get all
- * requests, and its error rate could not be compared with anything.
+ * Whether even an on-demand pool must keep one old kid. Without it, a long canary would get all
+ * requests, and there would be no baseline for its error rate.
  */
 export function needsOldKid({ generations }: State): boolean {
   return (generations.canary?.durationMs ?? 0) > 0
@@ -94,12 +94,13 @@ function hasPrimary(state: State, { settings, durationMs }: Canary): boolean {
   return settings.startsAlone && (durationMs === 0 || isForking(state))
 }
 
-/** Adds the kid that `needsCanaryKid` has asked for. */
+/** Adds the canary kid. Call this after `needsCanaryKid` has returned true. */
 export function addCanaryKid(step: Step, canary: Canary): Kid {
   const { state } = step
   const { generation, settings, durationMs } = canary
   const isPrimary = hasPrimary(state, canary)
-  // A short canary becomes the first kid of its generation. A long one stays clear of the pool.
+  // A short canary becomes the first kid of its generation. A long one gets an index beyond the
+  // pool.
   const poolSize = Math.max(state.settings.maxKids, settings.maxKids)
   const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary)
   const index = durationMs === 0 ? 0 : lowestFreeIndex(poolKids, poolSize)
@@ -108,7 +109,7 @@ export function addCanaryKid(step: Step, canary: Canary): Kid {
   return kid
 }
 
-/** A kid is up. If it belongs to the canary and serves clients, the clock starts. */
+/** Handles a kid that came up. The first canary kid that serves clients starts the trial period. */
 export function noteKidUp(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { canary } = state.generations
@@ -126,7 +127,7 @@ export function noteKidUp(step: Step, kid: Kid): void {
   effects.push({ type: 'canaryUp', generation, kid: kid.number, durationMs })
 }
 
-/** A kid is dead, and its record is gone. */
+/** Counts a kid's death as a crash of its release, unless the exit was expected. */
 export function noteKidGone(step: Step, kid: Kid): void {
   const { canary } = step.state.generations
   if (canary === undefined || kid.isDismissed) return
@@ -144,7 +145,7 @@ export function noteKidGone(step: Step, kid: Kid): void {
   }
 }
 
-/** Takes the response counts of both releases. */
+/** Stores the response counts of both releases, and rebalances the traffic. */
 export function onResponses(step: Step, event: Event & { type: 'responses' }): void {
   const { canary } = step.state.generations
   if (canary?.generation !== event.generation) return
@@ -155,19 +156,19 @@ export function onResponses(step: Step, event: Event & { type: 'responses' }): v
   rebalance(step, canary, event.busiestOld)
 }
 
-/** Acts on the verdict. Call this in every turn of a running server. */
+/** Computes the verdict and acts on it. Call this in every turn of a running server. */
 export function reviewCanary(step: Step): void {
   const { state, now } = step
   const { canary } = state.generations
   if (canary === undefined) return
   const kids = kidsOfCanary(state, canary)
-  // A default check is soon over, unless its kid hangs.
+  // Let a default check finish: it is short, unless its kid is blocked.
   if (canary.isAwaited && (canary.durationMs > 0 || kids.some(isBlocked))) {
     abortCanary(step, 'another reload or an upgrade was requested')
     return
   }
   if (canary.upAt === undefined) return
-  // After a crash, another new kid that serves already is the second attempt.
+  // After a crash, another new kid that is already serving counts as the second attempt.
   if (kids.some(isServing)) canary.attempt ??= newAttempt(canary, now)
   updateShare(state, canary)
   const verdict = judgeRelease(factsOf(step, canary, kids, canary.upAt))
@@ -202,11 +203,11 @@ function newAttempt({ fresh }: Canary, now: number): NonNullable<Canary['attempt
 
 function factsOf({ state, now }: Step, canary: Canary, kids: readonly Kid[], upAt: number): Facts {
   const { fresh, old, durationMs, isBeside } = canary
-  // A pool on demand replaces a crashed kid only for a client, and none may come.
+  // An on-demand pool replaces a crashed kid only when a client arrives, which may never happen.
   const isVacant = !isBeside && kids.length === 0
   const attempt = canary.attempt ?? (isVacant ? newAttempt(canary, now) : undefined)
   const { lastAt, responses } = state.traffic
-  // A connection is counted when it begins, and is good only when it has ended.
+  // A connection is counted when it starts, but counts as good only once it has ended.
   const unfinished = canary.countsResponses ? 0 : kids.reduce((sum, { held }) => sum + held, 0)
   const isTrial =
     lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minRequestsOfTraffic
@@ -223,13 +224,13 @@ function factsOf({ state, now }: Step, canary: Canary, kids: readonly Kid[], upA
   }
 }
 
-/** Pings the kids once. True when the event loop of each has turned since, and none is dying. */
+/** Pings each canary kid once. Returns true when all have answered and none is crashing. */
 function isResponsive(step: Step, canary: Canary, kids: readonly Kid[]): boolean {
   canary.pingedAt ??= step.now
   const { pingedAt } = canary
   const silent = kids.filter((kid) => {
     const { takesPings, patience, inspectedAt } = kid
-    // Nothing would end the wait for a kid that may block as long as it likes.
+    // Skip kids without a hang timeout: nothing would end the wait for their pong.
     const hasLimit = !patience.mayHang && Number.isFinite(patience.hang)
     const canAnswer = isServing(kid) && takesPings && inspectedAt === undefined
     return hasLimit && canAnswer && kid.upAt <= pingedAt && kid.answeredPing < pingedAt
@@ -251,7 +252,7 @@ export function abortCanary(step: Step, why: string): void {
   const { canary, reload } = step.state.generations
   if (canary === undefined) return
   if (reload?.up === false) {
-    // No kid of the reload is up yet, so it simply goes on unchecked.
+    // No kid of the reload is up yet, so the reload just continues unchecked.
     step.state.generations.canary = undefined
     return
   }
@@ -259,7 +260,9 @@ export function abortCanary(step: Step, why: string): void {
   step.effects.push({ type: 'canaryAborted', generation: canary.generation, why })
 }
 
-/** Drains the kids that ran beside the pool. If there is no way back, it stops the reload. */
+/**
+ * Drains the kids of a side-by-side canary. Otherwise there is no rollback, so it halts the reload.
+ */
 function dropCanary(step: Step, canary: Canary, why: string): void {
   step.state.generations.canary = undefined
   if (!canary.isBeside) {
@@ -277,7 +280,7 @@ function isStaying(kid: Kid): boolean {
   return kid.outgoing === '' && !isGoing(kid)
 }
 
-/** Its death will count as a crash when it has been reaped. */
+/** Whether the kid is exiting unexpectedly. That counts as a crash once the kid has been reaped. */
 function isCrashing(kid: Kid): boolean {
   return isGoing(kid) && !kid.isDismissed
 }

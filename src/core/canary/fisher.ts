@@ -1,12 +1,12 @@
 /** Fisher's exact test, one-sided: does one group fail more often than another? */
 
-/** How many trials a group has had, and how many of them failed. */
+/** The number of trials in a group, and how many of them failed. */
 export interface Trials {
   readonly failed: number
   readonly total: number
 }
 
-/** Bounds the work. Only millions of failures at nearly equal rates need more terms. */
+/** Caps the computation. Only millions of failures at nearly equal rates need more terms. */
 const maxTerms = 10_000
 
 /**

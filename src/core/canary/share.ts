@@ -1,4 +1,4 @@
-/** Gives a canary its share of the traffic, also of clients that keep their connections alive. */
+/** Gives a canary its share of the traffic, including that of keep-alive clients. */
 
 import type { Kid } from '../kids/kid-record.js'
 import { mayNotify } from '../notices.js'
@@ -10,15 +10,15 @@ import { kidsOfCanary } from './canary-kids.js'
 import type { Canary } from './canary-record.js'
 
 /*
- * Left alone, the warmest kid would get all connections of a lightly loaded server, and a proxy
- * would never open a new one. So new connections go to the release that is behind its share, and
- * a kid of the other release ends a few of its connections by `Connection: close`.
+ * Without this, the warmest kid would get all connections of a lightly loaded server, and a proxy
+ * would never open a new one. So new connections go to the release that is behind its share, and a
+ * kid of the other release ends a few of its connections with `Connection: close`.
  *
- * The default check gets as many requests as all old kids together, which brings a verdict
- * soonest. A long canary gets as many as one old kid.
+ * The default check gets as many requests as all old kids together, which gives the fastest
+ * verdict. A long canary gets as many as one old kid.
  */
 
-/** Whether a kid takes clients. */
+/** Whether a kid is up and accepts clients. */
 export function isServing(kid: Kid): boolean {
   return kid.stage === 'up' && canServe(kid)
 }
@@ -41,13 +41,16 @@ export function updateShare(state: State, canary: Canary): void {
   canary.wantsTraffic = deficitOf(state, canary) >= 0
 }
 
-/** Among kids that hold equally much, a lower rank is ordered first. */
+/** Tie-breaker between equally loaded kids: the lower rank is ordered first. */
 export function rankOf(canary: Canary, { generation }: Kid): number {
   if (generation !== canary.generation) return 0
   return canary.wantsTraffic ? -1 : 1
 }
 
-/** Has the release that is ahead end some kept connections. `busiestOld` has answered most. */
+/**
+ * Asks the release that is ahead of its share to close some keep-alive connections. `busiestOld` is
+ * the old kid with the most recent responses.
+ */
 export function rebalance(step: Step, canary: Canary, busiestOld: KidNumber | undefined): void {
   const { state, effects } = step
   const fresh = kidsOfCanary(state, canary).find(isServing)

@@ -1,4 +1,6 @@
-/** Decides whether a new release passes or fails. docs/deploys.md states these thresholds. */
+/**
+ * Decides whether a new release passes or fails. The thresholds are documented in docs/deploys.md.
+ */
 
 import { fisherExact, type Trials } from './fisher.js'
 
@@ -12,23 +14,23 @@ export interface Responses {
   readonly errors: number
 }
 
-/** All that is known about one release. */
+/** The response and crash counts of one release. */
 export interface Evidence extends Responses {
-  /** How many of its kids have crashed, or were killed because they hung. */
+  /** How many of its kids crashed or were killed for being blocked. */
   readonly crashes: number
 }
 
-/** What a verdict is made from. */
+/** The input of `judgeRelease`. */
 export interface Facts {
   readonly fresh: Evidence
   readonly old: Evidence
-  /** How long the canary is to last; 0 for the default check. */
+  /** How long the canary should run; 0 for the default check. */
   readonly durationMs: number
-  /** The time since its first kid came up. */
+  /** Time since the first canary kid came up. */
   readonly ageMs: number
   /**
-   * The present attempt: how long its kid has been up, and how many good responses it has given.
-   * A crash ends an attempt, so this is undefined until the next kid is up.
+   * The current attempt: how long its kid has been up, and how many good responses it has sent. A
+   * crash ends an attempt, so this is undefined until the next kid is up.
    */
   readonly attempt: { readonly ageMs: number; readonly goodResponses: number } | undefined
   /** No client is sending requests, so waiting would bring no evidence. */
@@ -42,7 +44,7 @@ export type Verdict = 'wait' | 'pass' | Failure
 export const checkDurationMs = 3_000
 const enoughGoodResponses = 20
 
-/** One death may be bad luck. The second kid confirms it. */
+/** One crash may be bad luck; a second one confirms it. */
 export const minCrashes = 2
 const minErrors = 10
 
@@ -50,7 +52,9 @@ const maxPOfCrashes = 0.01
 const maxPOfStatus500 = 1e-4
 /** Stricter, because a long canary repeats the test thousands of times as its counts grow. */
 const maxPOfErrorRate = 1e-6
-/** With millions of requests, even a tiny difference is significant. It must also be large. */
+/**
+ * With millions of requests even a tiny difference is significant, so also require a large effect.
+ */
 const minErrorRateRatio = 1.5
 
 export function judgeRelease(facts: Facts): Verdict {
@@ -60,7 +64,8 @@ export function judgeRelease(facts: Facts): Verdict {
   if ((!isLong || ageMs <= checkDurationMs) && mostlyAnswers500(fresh, old)) return 'status500'
   if (isLong && hasHigherErrorRate(fresh, old)) return 'errorRate'
   if (ageMs < durationMs) return 'wait'
-  // It crashes, but so does the old release. Further attempts might never last long enough.
+  // The new release crashes, but so does the old one. Further attempts might never last long
+  // enough.
   if (fresh.crashes >= minCrashes) return 'pass'
   if (attempt === undefined) return 'wait'
   const isOver = attempt.goodResponses >= enoughGoodResponses || attempt.ageMs >= checkDurationMs

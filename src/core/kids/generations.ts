@@ -1,4 +1,7 @@
-/** Generations: a reload starts new kids beside the old ones, or in their place. For each that comes up an old one leaves. */
+/**
+ * Rolling reloads: a new generation of kids starts next to the old one, or in place of it. Each new
+ * kid that comes up lets one old kid drain.
+ */
 
 import { kidsOfCanary } from '../canary/canary-kids.js'
 import type { Canary } from '../canary/canary-record.js'
@@ -15,12 +18,12 @@ import { killKid, tellToEnd, tellToLeave } from './leaving.js'
 import { compareLoad } from './load.js'
 import { isOnItsLast, replaceSoon } from './recycling.js'
 
-/** After so many new kids that did not come up, one after another, a reload counts as stuck. */
+/** A reload counts as stuck after this many consecutive new kids have failed to start. */
 const mostFailures = 3
 
 /**
- * Begins a reload, which spawns as many new kids as there are old ones. One that is under way goes on, unless its new kids have
- * begun to serve: then they are replaced too.
+ * Begins a reload, which spawns as many new kids as there are old ones. A reload in progress just
+ * continues, unless its new kids are already serving: then they are replaced too.
  */
 export function beginReload(step: Step, settings: CoreSettings): void {
   const { state } = step
@@ -34,7 +37,7 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
   const { state, now } = step
   const pool = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
   const old = pool.filter((kid) => !isGoing(kid)).length
-  // At least one, even if kids start on demand: a kid must show that the new handler loads.
+  // Start at least one kid, even in an on-demand pool, to prove that the new handler loads.
   state.pool.firstKids = Math.min(settings.maxKids, Math.max(1, settings.startKids, old))
   const reload: Reload = {
     from: state.generations.current,
@@ -48,7 +51,7 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
   state.generations.reload = reload
   state.settings = settings
   state.generations.current = generation
-  // The new handler starts without the failures of the old one.
+  // The new release does not inherit the restart backoff of the old one.
   for (const budget of [state.pool.budget, state.pool.faults]) {
     budget.rest = 0
     budget.restUntil = now
@@ -58,7 +61,10 @@ function beginGeneration(step: Step, generation: number, settings: CoreSettings)
   return reload
 }
 
-/** A canary has passed beside the old kids. Begins the reload proper, with its kids in the pool. */
+/**
+ * Begins the actual reload after a side-by-side canary has passed, and moves its kids into the
+ * pool.
+ */
 export function adoptCanary(step: Step, { generation, settings, durationMs }: Canary): void {
   const { kids, pool } = step.state
   beginGeneration(step, generation, settings).up = true
@@ -66,7 +72,7 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
   for (const kid of adopted) {
     kid.isCanary = false
     if (isWorker(kid)) continue
-    // The index of a long canary has no place in the pool, so its kid is replaced like an old one.
+    // A long canary's index is outside the pool, so its kid is replaced like an old one.
     if (durationMs > 0) replaceSoon(kid, 'reload')
     else if (stays(kid)) pool.firstKids--
   }
@@ -74,30 +80,30 @@ export function adoptCanary(step: Step, { generation, settings, durationMs }: Ca
   for (const kid of adopted) if (stays(kid) && kid.stage === 'up') takeOver(step, kid)
 }
 
-/** Whether old kids must stay: for the verdict of a reload in place, or because that has failed. */
+/** Whether old kids must stay, because an in-place reload awaits its verdict or has failed. */
 function holdsOldKids({ state }: Step): boolean {
   const { reload, canary } = state.generations
   if (reload === undefined || !reload.up) return false
   if (reload.isHalted) return true
   if (canary === undefined || !succeedsInPlace(state.settings)) return false
-  // If the new kid has died and its place is gone, an old one must make room for the next.
+  // If the new kid has died, an old one must exit to make room for the next attempt.
   return kidsOfCanary(state, canary).length > 0
 }
 
-/** Stops a reload that cannot be taken back. The remaining old kids stay until the next one. */
+/** Stops a reload that cannot be rolled back. The remaining old kids stay until the next reload. */
 export function haltReload(step: Step): void {
   const { reload } = step.state.generations
   if (reload !== undefined) reload.isHalted = true
   endReload(step)
 }
 
-/** Whether a new kid waits until all of its generation are up. */
+/** Whether a new kid must stay pending until its whole generation is up (`reloadStep: 'all'`). */
 export function awaitsOthers({ generations, settings }: State, { generation }: Kid): boolean {
   const { reload, current } = generations
   return settings.reloadStep === 'all' && reload?.up === false && generation === current
 }
 
-/** A kid of the new generation is up. One old kid may leave. */
+/** Handles a new kid that has come up: one of the kids marked for replacement may now drain. */
 export function takeOver(step: Step, successor: Kid): void {
   if (successor.isCanary) return
   const { generations } = step.state
@@ -111,16 +117,16 @@ export function takeOver(step: Step, successor: Kid): void {
   }
   if (successor.outgoing === '') {
     if (successor.unit !== undefined) letAllGo(step)
-    // In its place, an old one has gone already.
+    // With in-place replacement, the old kid has already exited.
     else if (!succeedsInPlace(step.state.settings)) letOneGo(step)
   }
   endReload(step)
 }
 
-/** Lets one outgoing kid leave: the one that holds least, and among those the oldest. */
+/** Drains one kid that is marked for replacement: the least loaded, and among equals the oldest. */
 export function letOneGo(step: Step): void {
   const outgoing = replaceableKids(step)
-  // A promoted canary runs the new release already, so it goes last.
+  // A promoted canary already runs the new release, so it goes last.
   const rank = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
   const [first] = outgoing.sort((a, b) => rank(a) - rank(b) || compareLoad(a, b))
   if (first !== undefined) letGo(step, first)
@@ -152,7 +158,7 @@ function isPromotedCanary({ generations }: State, { generation, outgoing }: Kid)
   return generation === generations.current && outgoing === 'reload'
 }
 
-/** Tells a kid to leave that is to be replaced, unless it is already leaving or killed. */
+/** Drains a kid that is marked for replacement, unless it is already leaving or killed. */
 export function letGo(step: Step, kid: Kid): void {
   if (isGoing(kid)) return
   step.effects.push({ type: 'leaving', kid: kid.number, reason: kid.outgoing })
@@ -160,7 +166,9 @@ export function letGo(step: Step, kid: Kid): void {
   else tellToLeave(step, kid)
 }
 
-/** Ends a reload early. If no kid of the new generation was up yet, the old settings apply again. */
+/**
+ * Ends a reload early. If no new kid has been up yet, the old generation and settings are restored.
+ */
 export function giveUpReload(state: State): void {
   const { reload } = state.generations
   state.pool.firstKids = 0
@@ -172,8 +180,9 @@ export function giveUpReload(state: State): void {
 }
 
 /**
- * A kid has died before it was up. If no kid of the new generation has been up yet, the reload has failed: the old
- * generation stays, and the new kids are killed. Otherwise old kids or their clients have left, so there is no way back.
+ * Handles a kid that died before it was up. If no new kid has been up yet, the reload fails: the
+ * old generation stays, and the new kids are killed. Otherwise old kids or their clients are
+ * already gone, so there is no rollback.
  */
 export function failReload(step: Step, dead: Kid): void {
   const { state, effects } = step
@@ -200,13 +209,16 @@ export function failReload(step: Step, dead: Kid): void {
   effects.push({ type: 'reloadFailed', generation: failed, kid: dead.number })
 }
 
-/** Ends a reload when the last old kid was told to leave. Call this whenever that may have happened. */
+/**
+ * Completes the reload once all old kids are draining. Call this whenever that may have become
+ * true.
+ */
 export function endReload(step: Step): void {
   const { state, effects } = step
   const { reload, canary } = state.generations
   if (reload === undefined || !reload.up || state.pool.firstKids > 0) return
   if (canary !== undefined) return
-  // Kids that are pending do not matter: if kids do not live long, there is always one.
+  // Do not wait for pending kids: if kids are short-lived, there is always one.
   const isOld = (kid: Kid) => !isGoing(kid) && kid.generation !== state.generations.current
   if ([...state.kids.values()].some(isOld)) return
   state.generations.reload = undefined

@@ -1,4 +1,6 @@
-/** Finds kids whose event loop does not turn: pings those that are silent. Asked once a second. */
+/**
+ * Detects kids whose event loop is blocked, by pinging those that are silent. Runs once per second.
+ */
 
 import type { Status } from '../../protocol/statuses.js'
 import type { State } from '../scoreboard.js'
@@ -9,36 +11,37 @@ import type { Kid, Ping } from './kid-record.js'
 import { killKid } from './leaving.js'
 import { replaceSoon } from './recycling.js'
 
-/** How often the parent looks at its kids, in milliseconds: with each event `awake`. */
+/** The interval of the `awake` event, on which kids are checked. */
 const lookEvery = 1_000
-/** A kid that has not answered for this long, in milliseconds, is blocked. It is found out at the next look after its ping. */
+/** A kid that leaves a ping unanswered for this long is blocked. The next check detects that. */
 const blockedAfter = lookEvery / 2
 /**
- * How often, in milliseconds, a kid is pinged that has no connections and no order. If it blocks, nobody waits for it. But a ping
- * wakes it, and an idle server should be idle.
+ * The ping interval for a kid without connections or an order. No client waits if such a kid
+ * blocks, and each ping wakes it up, whereas an idle server should use no CPU.
  */
 const restEvery = 10_000
 
 /*
- * A kid that is blocked is not broken: it computes, and finishes what it has. Meanwhile it gets no orders, and its free slots
- * are no room for anybody. Only after hangTimeout it is killed, so that its clients come to another kid; or the log names it,
- * if it may block as long as it likes.
+ * A blocked kid is not broken: it is computing, and will finish its work. Meanwhile it gets no
+ * orders, and its free slots do not count as capacity. It is killed only after hangTimeout, so that
+ * its clients can reach another kid. If it is allowed to block indefinitely, it is logged instead.
  *
- * A kid has one ping at a time, so its command pipe does not fill up. Every line from it shows that it goes on.
+ * A kid has at most one outstanding ping, so its command pipe cannot fill up. Any line from the kid
+ * counts as a sign of life.
  *
- * A kid that knows no pings is asked for a report instead. To write one may cost it much, so it is asked only while connections
- * wait and every slot is taken.
+ * A kid that does not support `ping` is sent `report` instead. A report may be expensive, so it is
+ * requested only while connections are waiting and every slot is taken.
  */
 
 /**
- * Pings the kids that are silent, and judges those that have not answered. Call this once a second. `isRollCall`: call it when
- * somebody asks how kids are; then also those are pinged that have nothing to do.
+ * Pings silent kids, and checks the unanswered pings. Call this once per second. Also call it with
+ * `isOnDemand` when a status is requested: then idle kids are pinged too.
  */
 export function lookAtLoops(step: Step, isRollCall = false): void {
   const { state, now } = step
   const lookedAt = Math.min(now, state.nextLook) - lookEvery
   for (const kid of state.kids.values()) {
-    // A kid that starts or leaves has a deadline for that.
+    // Starting and draining kids are covered by their own deadlines.
     if (kid.stage !== 'up') continue
     const hasClients = kid.held + kid.parked + kid.detached > 0 || kid.order !== undefined
     if (kid.inspectedAt !== undefined || !mayPing(state, kid)) kid.ping = undefined
@@ -48,7 +51,7 @@ export function lookAtLoops(step: Step, isRollCall = false): void {
   if (!isRollCall) state.nextLook = now + lookEvery
 }
 
-/** Pings a kid, unless it still owes an answer. */
+/** Pings a kid, unless a ping is already outstanding. */
 export function ping({ now, effects }: Step, kid: Kid): void {
   if (kid.ping !== undefined) return
   kid.ping = { sentAt: now, since: now, isLate: false, isNamed: false }
@@ -56,7 +59,9 @@ export function ping({ now, effects }: Step, kid: Kid): void {
   else askForReport(effects, kid)
 }
 
-/** A kid that owes an answer to a ping has said something: perhaps that. */
+/**
+ * Handles a status line while a ping is outstanding. Any line but the answer restarts the timeout.
+ */
 export function hearPinged(kid: Kid, ping: Ping, { type }: Status, now: number): void {
   if (type === (kid.takesPings ? 'pong' : 'reported')) {
     kid.answeredPing = ping.sentAt
@@ -65,8 +70,8 @@ export function hearPinged(kid: Kid, ping: Ping, { type }: Status, now: number):
 }
 
 /**
- * Somebody looks into a kid, which takes seconds in which its event loop does not turn; or has ended that. Meanwhile it gets no
- * orders, and is killed for nothing that it does not do.
+ * Marks the start or end of an inspection, which can block the kid's event loop for seconds.
+ * Meanwhile the kid gets no orders, and its timeouts are paused.
  */
 export function setInspected(step: Step, kid: Kid, isInspected: boolean): void {
   const { now } = step
@@ -77,7 +82,7 @@ export function setInspected(step: Step, kid: Kid, isInspected: boolean): void {
   step.effects.push({ type: 'again' })
 }
 
-/** Asks a kid for a report, unless one is on its way. */
+/** Sends `report` to a kid, unless a report is already pending. */
 export function askForReport(effects: Step['effects'], kid: Kid): void {
   if (kid.reporting !== undefined) return
   kid.reporting = { named: 0 }

@@ -1,4 +1,6 @@
-/** The index of a kid: its number among the kids that stay, from 0. A kid's successor takes it over. */
+/**
+ * Assigns kid indexes: 0-based positions in the pool. A successor inherits its predecessor's index.
+ */
 
 import { isWorker } from '../units/members.js'
 import type { Kid } from './kid-record.js'
@@ -12,7 +14,7 @@ export function stays(kid: Kid): boolean {
   return kid.outgoing === '' && !isGoing(kid) && !kid.isCanary && !isWorker(kid)
 }
 
-/** The lowest index, from `min` on, that neither a staying kid nor a long canary has. */
+/** The lowest index, at least `min`, that is used by neither a pool member nor a long canary. */
 export function lowestFreeIndex(kids: Iterable<Kid>, min = 0): number {
   const taken = new Set<number>()
   for (const kid of kids) {

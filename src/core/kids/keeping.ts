@@ -1,4 +1,4 @@
-/** What the parent does for parked connections. Asked at the end of every turn. */
+/** The parent's keep-alive policy for parked connections. Runs at the end of every turn. */
 
 import { mayNotify } from '../notices.js'
 import { succeedsInPlace } from '../pool/places.js'
@@ -8,22 +8,23 @@ import { isFull, type Kid } from './kid-record.js'
 import { isIdle, stateOf } from './kid-states.js'
 
 /**
- * How long, in milliseconds, one kid must have been full while another had a free slot, before the parent tells the full
- * one. This is well above the time for which kids collect their reports. So a kid that only seems to be idle does not
+ * How long a kid must be full while another has a free slot before it is sent `room`. This is well
+ * above the time for which kids batch their statuses, so a kid that only appears idle does not
  * count.
  */
 const roomAfter = 5
-/** The shortest time, in milliseconds, between two such messages to one kid. */
+/** The minimum time between two `room` notices to the same kid. */
 const roomGap = 100
 /**
- * How long, in milliseconds, kids keep their idle connections if their end is awaited. A balancer may send a request at that
- * moment, and the response tells it that the connection ends. If the connection was closed at once, the request would have no answer.
+ * How long a draining kid keeps idle connections when something is waiting for its exit. A load
+ * balancer may be sending a request right then, and the response can announce the close. Closing
+ * immediately would leave that request unanswered.
  */
 const stopGrace = 1_000
 
 /**
- * Tells full kids that other kids have room, and ends the grace of leaving kids if there are too many. Call this while
- * connections are parked.
+ * Sends `room` to full kids while others have free slots, and cuts the drain grace period short if
+ * too many kids are draining. Call this while any connection is parked.
  */
 export function lookAfterParked(step: Step): void {
   if (step.state.phase === 'running') tellRoom(step)
@@ -32,10 +33,10 @@ export function lookAfterParked(step: Step): void {
 }
 
 /*
- * A request on a parked connection must wait for its own kid, because no other kid has the connection. But the kid can
- * answer with `Connection: close`, and then the client reaches an idle kid. So if a kid is full, or says that requests wait
- * or have waited, the parent tells it when another kid has had room for a while. A kid that is blocked is told when it has
- * recovered.
+ * A request on a parked connection must wait for its own kid, because no other kid has the socket.
+ * But the kid can respond with `Connection: close`, so that the client reconnects to an idle kid.
+ * So a kid that is full, or reports waiting requests, is sent `room` once another kid has had a
+ * free slot for a while. A blocked kid gets the notice after it has recovered.
  */
 function tellRoom(step: Step): void {
   const { state, now, effects } = step
@@ -48,7 +49,8 @@ function tellRoom(step: Step): void {
   for (const kid of state.kids.values()) {
     if (kid.parked === 0 || kid.stage !== 'up') continue
     const doing = stateOf(kid)
-    // Another kid with an order has a free slot, or will say that it has none. One that is booked may be idle and quick.
+    // An ordered kid has a free slot, or will report that it has none. A booked kid may be idle and
+    // quick.
     if (doing === 'ordered' || doing === 'late' || (!isFull(kid) && kid.waiting === 0)) continue
     const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + roomAfter
     const at = Math.max(fullFor, idleSince + roomAfter, kid.toldRoomAt + roomGap)
@@ -62,9 +64,9 @@ function tellRoom(step: Step): void {
 }
 
 /*
- * A leaving kid may keep its parked connections for the grace period, and is a whole process for that long. Many reloads in
- * a row would collect many such kids. So there may be as many as the pool has kids; beyond that, the oldest must end their
- * connections.
+ * A draining kid may keep its parked connections for the grace period, and costs a whole process
+ * for that long. Repeated reloads would pile up such kids. So at most `maxKids` of them are
+ * allowed; beyond that, the oldest must close their connections.
  */
 function boundGrace(step: Step): void {
   const { kids, settings } = step.state
@@ -75,8 +77,9 @@ function boundGrace(step: Step): void {
 }
 
 /**
- * After a stop nobody serves a next request, and a kid without a place beside it keeps its successor waiting. So idle connections
- * live no longer than necessary, unless the user has given drainGrace. After another reload or an upgrade others serve.
+ * After a stop nobody will serve another request, and with in-place replacement a draining kid
+ * delays its successor. In both cases idle connections are closed early, unless the user has set
+ * drainGrace. After an ordinary reload or an upgrade, other kids are serving.
  */
 function isGraceShort({ phase, ending, settings }: State): boolean {
   const isAwaited = (phase === 'leaving' && !ending.handedOver) || succeedsInPlace(settings)
@@ -92,7 +95,7 @@ function endAfterGrace(step: Step): void {
   }
 }
 
-/** Tells a kid to end its parked connections. One message is enough, so the kid is marked. */
+/** Sends `unpark`, which makes a kid close its parked connections. The flag prevents repeats. */
 export function endParked({ effects }: Step, kid: Kid, reason: 'stop' | 'too many'): void {
   kid.toldUnpark = true
   effects.push({ type: 'unpark', kid: kid.number, reason })

@@ -1,4 +1,4 @@
-/** The parent's record of one kid: its state, its connections and its order. Made when the kid is spawned. */
+/** The parent's record of one kid: its stage, its connections and its open order. */
 
 import type { OverloadLevel } from '../../protocol/statuses.js'
 import type { KillReason } from '../events.js'
@@ -8,7 +8,7 @@ import type { Unit } from '../units/unit-record.js'
 import { limitOf } from './jitter.js'
 import { patienceWith } from './patience.js'
 
-/** How far a kid has come. It never goes back: see life.ts. */
+/** A kid's lifecycle stage. Stages only move forward: see stages.ts. */
 export type KidStage = 'pending' | 'up' | 'leaving' | 'killed'
 
 /** An accept command in flight. */
@@ -16,45 +16,53 @@ export interface Order {
   seq: number
   listener: ListenerNumber
   count: number
-  /** When its time began, and when it must be answered. A standing order has `Infinity` until a slot is free for it. */
+  /**
+   * When the answer timeout started, and when it expires. Both are `Infinity` for a standing order
+   * until a slot is free.
+   */
   at: number
   due: number
-  /** The order is for the next free slots, and promises nothing: see standing-orders.ts. */
+  /**
+   * The order is for the kid's next free slots and reserves no connections: see standing-orders.ts.
+   */
   readonly isStanding: boolean
   /** The order needs no slots, and its connections begin parked: see newest-first.ts. */
   readonly isForQueue: boolean
   /** The order was not answered within lateAfter, so its listener no longer waits for the answer. */
   late: boolean
-  /** Parked connections have taken the kid's last slot since the order. An empty answer is then no fault. */
+  /**
+   * Resumed connections took the kid's last slot after the order, so an empty answer is not its
+   * fault.
+   */
   excused: boolean
 }
 
-/** A question to a kid that it answers in any turn of its event loop: see hanging.ts. */
+/** An outstanding ping. A kid answers it in its next event loop turn: see blocked-kids.ts. */
 export interface Ping {
   readonly sentAt: number
-  /** For how long the kid could have answered. Time counts only while it has a core and nobody has stopped it. */
+  /** The start of the timeout. It is moved forward while the kid is stopped or waits for a CPU. */
   since: number
-  /** The kid is blocked. */
+  /** The answer is overdue, so the kid counts as blocked. */
   isLate: boolean
-  /** The log has named it. */
+  /** The blocked kid has been logged. */
   isNamed: boolean
 }
 
-/** Connections of one order that were accepted and are not done. */
+/** The connections of one order that currently occupy slots. */
 export interface Hold {
   seq: number
   count: number
   since: number
-  /** When the oldest of them must have ended. */
+  /** The `connectionTimeout` deadline of the oldest of these connections. */
   due: number
-  /** What the kid says it is doing; empty if it said nothing. */
+  /** The kid's description of the work; empty if it has sent no `label`. */
   label: string
 }
 
-/** How long, in milliseconds, a server that says nothing must live before it counts as up. */
+/** A server that does not speak the protocol counts as up once it has been running this long. */
 const livesFor = 1_000
 
-/** The successor is spawned at this part of a kid's connections, so that it is up in time. */
+/** The successor is spawned at this fraction of `maxConnections`, so that it is up in time. */
 const successorPart = 0.9
 
 const never = Number.POSITIVE_INFINITY
@@ -62,7 +70,7 @@ const never = Number.POSITIVE_INFINITY
 /** The parent's record of one kid. */
 export interface Kid extends ReturnType<typeof newKid> {}
 
-/** The record of a kid that is about to be spawned. */
+/** Creates the record of a kid that is about to be spawned. */
 export function newKid(
   number: KidNumber,
   index: number,
@@ -76,120 +84,144 @@ export function newKid(
   const takesAtMost = limitOf(maxConnections, maxConnectionsJitter, number)
   return {
     number,
-    /** The kid's index among the kids that stay: see indexes.ts. */
+    /** The kid's position in the pool: see indexes.ts. */
     index,
     /** The generation of the kid, counted from 1. */
     generation,
-    /** Whether its program is the primary of the cluster that all kids seem to be: see primary.ts. */
+    /** Whether the kid's program sees itself as the node:cluster primary. */
     isPrimary,
     /** Set once its program has forked: see units.ts. */
     unit: undefined as Unit | undefined,
     /** The kid whose program has forked this one. A worker does not count in the pool. */
     workerOf: undefined as KidNumber | undefined,
-    /** It tries a new release beside the pool, and does not count in it: see canary.ts. */
+    /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
     isCanary: false,
-    /** Its end is intended, and says nothing about its release. */
+    /** The kid's exit is intended, so it does not count as a crash of its release. */
     isDismissed: false,
     stage: 'pending' as KidStage,
-    /** Since when the kid does what it does: see `stateOf`. */
+    /** When the kid entered its current state: see `getKidState`. */
     since: now,
     /** When the kid came up. */
     upAt: 0,
     /** How many connections the kid serves at once; 0 until it is up. */
     slots: 0,
-    /** The same for a kid that waits for others before it counts as up: see switching.ts. */
+    /** The slots of a kid that is ready but waits for its generation: see switchover.ts. */
     readySlots: 0,
-    /** How many connections in slots make the kid full: 1 if it serves one after another, otherwise all its slots. */
+    /**
+     * The number of occupied slots at which the kid is full: 1 if it serves sequentially, else
+     * `slots`.
+     */
     fullAt: 0,
     /**
-     * Whether the kid may be ordered also while it is busy, if no other has room. What it serves mostly waits: for a database, for
-     * its clients, or for the kid itself. So it must not wait for a slot. While a kid computes, its order is open.
+     * Whether the kid may be ordered beyond its slots when no other kid has room. Its requests
+     * mostly wait (for a database, for clients, or for the kid itself), so they must not also wait
+     * for a slot. While the kid computes, its order stays open.
      */
     stretches: false,
-    /** How long the kid may take. Known once it is up. */
+    /** The kid's timeouts. They are final once it is up. */
     patience: patienceWith(settings, 0, false),
-    /** How many connections the kid has in slots: the sum over `holds`. */
+    /** The number of connections in slots: the sum over `holds`. */
     held: 0,
     holds: [] as Hold[],
-    /** Connections that wait for their next request, without a slot; and requests that wait for a slot. */
+    /**
+     * Idle keep-alive connections, which have no slot, and requests on them that wait for a slot.
+     */
     parked: 0,
     waiting: 0,
-    /** Whether its clients give up, and how many requests wait in its queue: see newest-first.ts. */
+    /**
+     * Whether the kid's clients are giving up, and the length of its queue: see newest-first.ts.
+     */
     overload: 'off' as OverloadLevel,
     queued: 0,
-    /** How many listeners it had when it was told `lifo`, and for which it has said `queues`. */
+    /**
+     * How many listeners the kid had when it was sent `lifo`, and those for which it answered
+     * `queues`.
+     */
     lifoSentFor: undefined as number | undefined,
     queuesAt: [] as ListenerNumber[],
-    /** How many notices of pressure or room the kid was sent since it last said anything. */
+    /** How many `pressure` or `room` notices were sent since the kid's last status line. */
     unheard: 0,
-    /** When the kid was last told that other kids have room, and whether it was told to end its parked connections. */
+    /** When the kid was last sent `room`, and whether it was sent `unpark`. */
     toldRoomAt: -never,
     toldUnpark: false,
-    /** The kid's detached connections. */
+    /** The number of detached connections. */
     detached: 0,
-    /** Whether the kid can say who its clients are. */
+    /** Whether the kid can list its clients in a report. */
     tellsClients: false,
-    /** Set while the kid reports its connections: how many it has named so far. */
+    /** Set while a report is in progress: the number of connections listed so far. */
     reporting: undefined as { named: number } | undefined,
     order: undefined as Order | undefined,
-    /** The listeners that its program serves; undefined if it serves all. */
+    /** The listeners that the kid's program serves; undefined if it serves all. */
     listensAt: settings.programsListen ? new Set<ListenerNumber>() : undefined,
-    /** Whether the kid answers pings, the one that it has not answered, and when the last was sent that it has. */
+    /**
+     * Whether the kid supports `ping`, its outstanding ping, and when the last answered ping was
+     * sent.
+     */
     takesPings: false,
     ping: undefined as Ping | undefined,
     answeredPing: -never,
-    /** Since when somebody has stopped it to look into it; otherwise undefined. */
+    /** When the current inspection of the kid began; undefined if there is none. */
     inspectedAt: undefined as number | undefined,
-    /** Whether the kid takes standing orders, and whether it has declined one since it became busy. */
+    /**
+     * Whether the kid supports standing orders, and whether it has declined one since it became
+     * busy.
+     */
     takesStanding: false,
     hasDeclined: false,
-    /** Whether the kid is worth an order for several connections: the last one was short, and it has found connections since. */
+    /**
+     * Whether the kid qualifies for multi-connection orders: its last connection was short, and it
+     * has not answered 0 since.
+     */
     isQuick: false,
-    /** When the kid last said something. */
+    /** When the kid's last status line arrived. */
     heardAt: now,
     /**
-     * While pending, the kid must be up by then; a server that says nothing counts as up from then on. While leaving, it must be
-     * gone. Otherwise Infinity.
+     * While pending: when the kid must be up (or, without the protocol, is assumed to be up). While
+     * leaving: when it must have exited. Otherwise Infinity.
      */
     deadline: now + (commanded ? readyTimeout : livesFor),
-    /** Why the kid is killed if the deadline passes. */
+    /** The kill reason to use if `deadline` passes. */
     overdue: 'ready timeout' as KillReason,
-    /** It was not up in time, and has heard that it must end. */
+    /** The kid missed `readyTimeout` and was sent `leave` before being killed. */
     wasAsked: false,
-    /** When it was last told for how long the kid had no core, and how long its clock has stood since: see clock.ts. */
+    /**
+     * When CPU starvation was last credited, and the pause credited since then: see
+     * deadline-clock.ts.
+     */
     clockedAt: now,
     stood: 0,
     /** Higher if the kid became idle more recently. Used to choose kids. */
     lastIdle: 0,
     /**
-     * How many connections the kid has completed and accepted, and how many it may accept in its life. From `successorAt` on it is
-     * to be replaced.
+     * Connections completed, connections accepted, and the kid's lifetime limit. At
+     * `recycleThreshold` accepted connections, it is marked for replacement.
      */
     served: 0,
     taken: 0,
     takesAtMost,
     successorAt: Math.max(1, Math.floor(takesAtMost * successorPart)),
-    /** When the kid becomes too old; Infinity for never. */
+    /** When the kid reaches `maxAge`; Infinity for never. */
     oldAt: now + limitOf(maxAge, maxConnectionsJitter, number),
     /**
-     * Why the kid is to be replaced, or empty. Such a kid does not count in the pool's size, and leaves when its successor is
-     * up.
+     * Why the kid is marked for replacement, or empty. A marked kid does not count in the pool
+     * size, and is drained when its successor is up.
      */
     outgoing: '',
     /**
-     * Whether the kid is at fault if it ends: it has not accepted anything yet and was not told to leave, or it was killed for
-     * what it did. Nothing is known of servers that accept by themselves.
+     * Whether the kid's exit would count against the restart budget: it has neither accepted a
+     * connection nor been drained, or it was killed for misbehaving. Starts as false for servers
+     * that call accept() themselves, because the parent cannot observe them.
      */
     atFault: commanded,
     saidLeaving: false,
     hungUp: false,
     /**
-     * For each listener: empty answers in a row while connections waited that others accepted, and how many connections kids had
-     * accepted at the last of them.
+     * Per listener: the kid's consecutive empty answers while other kids were accepting, and the
+     * listener's `accepted` count at the last of those answers.
      */
     emptyAnswers: new Array<number>(listeners).fill(0),
     acceptedThen: new Array<number>(listeners).fill(0),
-    /** For each listener: the attempt in which the kid last answered 0. */
+    /** Per listener: the attempt in which the kid last answered 0. */
     emptyAttempt: new Array<number>(listeners).fill(-1),
   }
 }
@@ -199,12 +231,15 @@ export function listensAt({ listensAt: places }: Kid, listener: ListenerNumber):
   return places === undefined || places.has(listener)
 }
 
-/** Whether a kid can have so many more connections at work: as many as it has slots, or any number if it stretches. */
+/** Whether a kid has slots for `more` additional connections. Always true if it can overcommit. */
 export function canHold({ held, slots, stretches }: Kid, more: number): boolean {
   return stretches || held + more <= slots
 }
 
-/** Whether all slots are taken. Then a kid gets no order, unless it stretches and no other has room. */
+/**
+ * Whether all slots are taken. A full kid is ordered only if it can overcommit and no other has
+ * room.
+ */
 export function isFull({ held, fullAt }: Kid): boolean {
   return held >= fullAt
 }

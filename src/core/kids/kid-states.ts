@@ -1,8 +1,10 @@
-/** The words for what a kid does. They follow from its record, and are explained in docs/dev/design.md. */
+/**
+ * The kid states that users see. They are derived from the kid's record: see docs/dev/design.md.
+ */
 
 import { isFull, type Kid } from './kid-record.js'
 
-/** What the parent may do with a kid, as users see it. A kid with several slots is idle while one of them is free. */
+/** A kid's state as shown to users. A kid with several slots is idle while one of them is free. */
 export type KidState =
   | 'pending' // spawned, but not up yet
   | 'idle' // may be ordered: it has a free slot and no open order
@@ -14,7 +16,7 @@ export type KidState =
   | 'killed' // SIGKILL was sent, not reaped yet
   | 'gone' // reaped
 
-/** The word for what a kid does. One that is gone has no record. */
+/** Derives a kid's state from its record. A kid that is gone has no record. */
 export function stateOf(kid: Kid): Exclude<KidState, 'gone'> {
   const { stage, order } = kid
   if (stage !== 'up') return stage
@@ -29,12 +31,12 @@ export function isIdle(kid: Kid): boolean {
   return stateOf(kid) === 'idle'
 }
 
-/** Whether the event loop of a kid has not turned for a while, or will not. */
+/** Whether a kid's event loop is blocked, or paused by an inspection. */
 export function isBlocked({ ping, inspectedAt }: Kid): boolean {
   return ping?.isLate === true || inspectedAt !== undefined
 }
 
-/** Whether a kid is on its way out: it takes no more orders, and nothing keeps it. */
+/** Whether a kid is leaving or killed. It takes no more orders. */
 export function isGoing({ stage }: Kid): boolean {
   return stage === 'leaving' || stage === 'killed'
 }

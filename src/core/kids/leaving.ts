@@ -1,4 +1,4 @@
-/** How kids go: killed, told to leave, or dead. Called wherever there is a reason. */
+/** Terminates kids (drain, quit or kill), and does the accounting when one has died. */
 
 import type { KillReason } from '../events.js'
 import { endOrder, unansweredBy } from '../orders/orders.js'
@@ -11,7 +11,10 @@ import { isGoing } from './kid-states.js'
 import { firstRest, noteEarlyDeath, noteFault } from './restart-budget.js'
 import { enter } from './stages.js'
 
-/** Kids that are killed for these reasons would do the same again. A kid that is merely slow would not. */
+/**
+ * Kill reasons that count against the restart budget, because a replacement would fail the same
+ * way. Being slow is not one of them.
+ */
 const faults: ReadonlySet<KillReason> = new Set([
   'protocol',
   'bad message',
@@ -20,18 +23,21 @@ const faults: ReadonlySet<KillReason> = new Set([
   'bad listener',
 ])
 
-/** How long, in milliseconds, a kid that is not up may take to leave if its end is awaited. While its handler loads, it hears nothing. */
+/**
+ * The exit timeout of a pending kid when something is waiting for its exit. A kid reads no commands
+ * while its handler is loading.
+ */
 const startingTimeout = 1_000
 
 /** How long a program may clean up after it has failed to start. */
 const cleanupTimeoutMs = 5_000
 
-/** How long, in milliseconds, a kid may take if it is to drop its connections, before it is killed. */
+/** How long a kid has to exit after `quit` before it is killed. */
 export const quickTimeout = 1_000
 
 /**
- * Kills a kid. Its connections are counted as lost when it has been reaped: only then is it certain that it accepts no
- * more.
+ * Kills a kid. Its connections count as lost only when it is reaped, because until then it may
+ * still accept more.
  */
 export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string): void {
   if (kid.stage === 'killed') return
@@ -63,7 +69,7 @@ export function partWith(step: Step, kid: Kid, timeout: number, overdue: KillRea
   kid.overdue = overdue
 }
 
-/** Tells a kid to leave, unless it is already leaving or killed. The `reason`, if there is one, is news. */
+/** Sends `leave`, unless the kid is already leaving or killed. A `reason` is reported. */
 export function tellToLeave(step: Step, kid: Kid, reason?: string): void {
   if (reason !== undefined) step.effects.push({ type: 'leaving', kid: kid.number, reason })
   if (isGoing(kid)) return
@@ -84,14 +90,17 @@ export function askToEnd(step: Step, kid: Kid): void {
   }
 }
 
-/** Marks a kid as leaving that finishes what it has. A stop has its own end. */
+/**
+ * Marks a kid as leaving, with `leaveTimeout` to finish its connections. During a stop, only the
+ * stop's deadline applies.
+ */
 export function finishSoon(step: Step, kid: Kid): void {
   const { phase, settings } = step.state
   const timeout = phase === 'draining' ? Number.POSITIVE_INFINITY : settings.leaveTimeout
   partWith(step, kid, timeout, 'stop timeout')
 }
 
-/** Tells a kid to drop its connections and end, unless it was killed. */
+/** Sends `quit`, which makes a kid drop its connections and exit. Skips a killed kid. */
 export function tellToQuit(step: Step, kid: Kid): void {
   if (kid.stage === 'killed') return
   partWith(step, kid, quickTimeout, 'quick stop')
@@ -99,7 +108,7 @@ export function tellToQuit(step: Step, kid: Kid): void {
   if (!isWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
 }
 
-/** The kid that has been leaving longest, if it has had as much time as in a stop. */
+/** The kid that has been draining longest, if that is at least `stopTimeout`. */
 export function oldestLeaving({ kids, settings }: State, now: number): Kid | undefined {
   return [...kids.values()]
     .filter((kid) => !isWorker(kid))
@@ -107,7 +116,7 @@ export function oldestLeaving({ kids, settings }: State, now: number): Kid | und
     .sort((a, b) => a.since - b.since)[0]
 }
 
-/** Memory is short. Ends the oldest leaving kid: one at a time. */
+/** Frees memory by quitting the kid that has been draining longest, one kid at a time. */
 export function endOldest(step: Step): void {
   const oldest = oldestLeaving(step.state, step.now)
   if (oldest === undefined || oldest.overdue === 'quick stop') return
@@ -116,22 +125,22 @@ export function endOldest(step: Step): void {
 }
 
 /**
- * Tells a kid to leave whose end others wait for. One that is not up has no clients, so nobody waits until its handler has
- * loaded.
+ * Drains a kid whose exit something is waiting for. A pending kid has no clients, so it gets a
+ * short timeout instead of time to finish loading its handler.
  */
 export function tellToEnd(step: Step, kid: Kid): void {
-  // Kids that accept by themselves may have clients before they count as up.
+  // Kids that call accept() themselves may have clients before they count as up.
   const hasNothing = kid.stage === 'pending' && step.state.settings.commanded
   tellToLeave(step, kid)
   if (hasNothing) partWith(step, kid, startingTimeout, 'stop timeout')
 }
 
-/** Tells all kids to leave, because the server needs none any more. */
+/** Drains all kids, when the server stops, parks or hands over. */
 export function tellAllToLeave(step: Step): void {
   for (const kid of step.state.kids.values()) tellToEnd(step, kid)
 }
 
-/** A kid is dead, and its last lines were read. Counts what it has lost. */
+/** Removes a reaped kid whose last status lines have been read, and counts its lost connections. */
 export function buryKid(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { counters, pool } = state
@@ -145,7 +154,7 @@ export function buryKid(step: Step, kid: Kid): void {
   counters.unanswered += unanswered
   const lost = kid.held + kid.parked + kid.detached
   counters.lost += lost
-  // A request that waits in the queue is on a parked connection, but its client is not idle.
+  // A queued request is on a parked connection, but its client is not idle.
   const idle = Math.max(0, kid.parked - kid.queued)
   counters.lostIdle += idle
   if (lost + unanswered > 0) {
@@ -155,10 +164,11 @@ export function buryKid(step: Step, kid: Kid): void {
   state.kids.delete(kid.number)
   for (const worker of workersOf(state, kid)) tellToLeave(step, worker)
   effects.push({ type: 'gone', kid: kid.number, early })
-  // If the generation was given up, the death says nothing about the present one.
+  // A death in an old or abandoned generation does not count against the current one.
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
   if (isWorker(kid) || (!early && !kid.atFault)) return
-  // A reload in its place has left nobody who serves, so each next second may be the one in which the app starts again.
+  // An in-place reload has left no kid serving, so retry every second instead of backing off
+  // further.
   const longest = succeedsInPlace(state.settings) && state.kids.size === 0 ? firstRest : undefined
   const rest = early
     ? noteEarlyDeath(pool.budget, now, longest)

@@ -1,18 +1,18 @@
-/** Who holds least. Asked when a kid is chosen: for connections, to retire, or to be replaced. */
+/** Compares kids by load, to choose one for an order, for retirement or for replacement. */
 
 import type { Kid } from './kid-record.js'
 
 /**
- * Compares what two kids hold: first connections that are being served, then those that live long (WebSockets and the like), then
- * those that are only kept for a next request.
+ * Compares the load of two kids: first by active connections, then by detached ones (such as
+ * WebSockets), then by idle keep-alive connections.
  */
 export function compareLoad(a: Kid, b: Kid): number {
   return a.held - b.held || a.detached - b.detached || stepOf(a.parked) - stepOf(b.parked)
 }
 
 /**
- * Kept connections count in steps of a fifth. So no kid collects them all, and a connection more or less does not send the next
- * client to a kid that has cooled down.
+ * Buckets the number of parked connections in steps of about 20%. So no kid collects them all, yet
+ * a difference of one does not send the next client to a cold kid.
  */
 function stepOf(parked: number): number {
   return parked === 0 ? 0 : 1 + Math.floor(Math.log2(parked) * 4)

@@ -1,4 +1,4 @@
-/** The books of a kid's connections: in slots, parked, resumed, ended. Used for the kid's reports on them. */
+/** Tracks a kid's connections as they take slots, are parked, resume and end. */
 
 import { noteTraffic } from '../canary/canary-kids.js'
 import { excuseAnswer } from '../orders/orders.js'
@@ -8,15 +8,16 @@ import { awaitAnswer } from './clock.js'
 import { canHold, type Hold, isFull, type Kid } from './kid-record.js'
 
 /*
- * A connection is in a slot, under the order that accepted it; or it is parked, and only counted; or it is detached. If a
- * parked connection is resumed, it counts under the order that the kid names; preforkd's own kids name the connection's
- * own. Several connections of one order may have been resumed at different times. When one of them ends, the parent assumes
- * that it is the one that has worked longest. So no limit is ever applied too early.
+ * A connection is either in a slot (recorded under the order that accepted it), parked (only
+ * counted) or detached. A resumed connection is recorded under the order that the kid names;
+ * preforkd's own kids name the original one. Connections of one order may resume at different
+ * times. When one of them ends, the parent assumes that it is the oldest, so a timeout never fires
+ * too early.
  */
 
 /**
- * Parked connections are at work again, and the time for connectionTimeout starts again. If that is impossible, returns why
- * and changes nothing.
+ * Moves parked connections back into slots, which restarts connectionTimeout. On a protocol
+ * violation, returns its description and changes nothing.
  */
 export function resumeConnections(
   step: Step,
@@ -31,7 +32,10 @@ export function resumeConnections(
   return wrong
 }
 
-/** Connections of an order are at work from now on. If the kid has no slots for them, that is a reason to start another kid. */
+/**
+ * Records that connections of an order now occupy slots. Any beyond the kid's slots count as demand
+ * for another kid.
+ */
 export function holdFor({ state, now }: Step, kid: Kid, seq: number, count: number): void {
   noteTraffic(state, kid, count, now)
   kid.held += count
@@ -40,12 +44,12 @@ export function holdFor({ state, now }: Step, kid: Kid, seq: number, count: numb
   if (isFull(kid)) excuseAnswer(kid)
 }
 
-/** What a kid has said of connections, where the word of the protocol is no participle. */
+/** Past participles of status words, for error messages. */
 const said: Readonly<Record<string, string>> = { park: 'parked', detach: 'detached' }
 
 /**
- * Connections of an order need their slots no longer: they have ended, or live on without. Frees the slots, those of the
- * oldest first. If the kid does not hold so many, returns what is wrong and changes nothing.
+ * Frees the slots of connections that have ended, parked or detached, oldest first. If the kid
+ * holds fewer than `count`, returns the protocol violation and changes nothing.
  */
 export function freeSlots(
   { state, now }: Step,
@@ -81,20 +85,23 @@ export function freeSlots(
   kid.held -= count
   if (isFull(kid)) return undefined
   const { order } = kid
-  // From now on the kid can answer a standing order.
+  // A slot is free now, so the answer timeout of a standing order starts.
   if (order?.at === Number.POSITIVE_INFINITY) awaitAnswer(order, kid, now)
   if (order === undefined && kid.stage === 'up') kid.lastIdle = ++state.numbers.lastIdle
   return undefined
 }
 
-/** Connections are no longer parked. If there are not so many, returns what is wrong and changes nothing. */
+/**
+ * Subtracts from the parked connections. If there are fewer than `count`, returns the protocol
+ * violation and changes nothing.
+ */
 export function forgetParked(
   kid: Kid,
   { type, count }: { type: string; count: number },
 ): string | undefined {
   if (count > kid.parked) return `reported ${count} ${type}, but has only ${kid.parked} parked`
   kid.parked -= count
-  // Requests that wait for a slot are on parked connections, so they cannot be more.
+  // Each waiting request is on a parked connection, so `waiting` cannot exceed `parked`.
   kid.waiting = Math.min(kid.waiting, kid.parked)
   return undefined
 }

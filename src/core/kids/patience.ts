@@ -1,41 +1,41 @@
-/** How long a kid may take before others are asked instead, or it is killed. Decided when the kid is up. */
+/** Per-kid timeouts, computed when the kid comes up. */
 
 import type { CoreSettings } from '../settings.js'
 
 const never = Number.POSITIVE_INFINITY
 
-/** How long a kid may take, in milliseconds. Like its handler, a kid keeps what was in force when it started. */
+/** A kid's timeouts. Like its handler, they are not changed by a later reload. */
 export interface Patience {
-  /** To answer an order, until other kids are ordered for the same connections. */
+  /** Time to answer an order before other kids are ordered for the same connections. */
   readonly late: number
-  /** To answer an order, until it is killed. */
+  /** Time to answer an order before the kid is killed. */
   readonly answer: number
-  /** Whether it is not killed for that while its event loop does not turn. */
+  /** If true, a blocked kid is not killed for missing `answerMs`. */
   readonly mayBlock: boolean
-  /** To end a connection. */
+  /** Time to finish a connection. */
   readonly connection: number
-  /** To turn its event loop, until it is killed. */
+  /** How long the event loop may be blocked before the kid is killed. */
   readonly hang: number
-  /** Whether the log only names it then. */
+  /** If true, a kid that exceeds `hangMs` is logged instead of killed. */
   readonly mayHang: boolean
 }
 
 /*
- * A kid with several slots closes a connection itself after connectionTimeout. It then has this long, in milliseconds, to
- * report that the connection is done.
+ * A kid with several slots closes a connection itself after connectionTimeout. It then has this
+ * long to report the connection as done.
  */
 const connectionGrace = 1_000
 
 /**
- * If a kid with one slot blocks, only its own client waits for it, so it may block as long as it likes. If a kid with several
- * slots blocks, its other clients wait too, but they would lose their connections if it was killed.
+ * A blocked one-slot kid delays only its own client, so it may block indefinitely. A blocked kid
+ * with several slots delays its other clients too, but killing it would drop their connections.
  */
 export function patienceWith(settings: CoreSettings, slots: number, takesPings: boolean): Patience {
   const { lateAfter, acceptGiven, acceptTimeout, hangGiven, hangTimeout } = settings
   const servesSeveral = slots > 1 && !settings.inTurn
-  // Without late orders every client waits for the answer.
+  // With `lateAfter: 'never'`, every client waits for this kid's answer.
   const mayBlock = !acceptGiven && lateAfter !== never
-  // Of a kid without pings nobody knows whether it is blocked.
+  // Without pings, a blocked kid cannot be distinguished from a broken one.
   const isUnknown = mayBlock && servesSeveral && !takesPings
   // With one slot, the parent ends the connection by killing the kid.
   const kidEnds = settings.kidEndsConnections || servesSeveral

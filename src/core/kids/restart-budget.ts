@@ -1,24 +1,25 @@
-/** Limits how fast kids that fail are replaced: those that are never up, and those that misbehave then. Asked at each spawn. */
+/**
+ * Restart backoff for kids that keep failing, either before they are up or by misbehaving later.
+ */
 
 import type { KidNumber } from '../numbers.js'
 
 /** How many deaths within the window use up the budget (systemd allows 5 starts in 10 s). */
 const deathsAllowed = 5
-/** The window, in milliseconds. */
 const window = 10_000
-/** The first and the longest rest, in milliseconds. Each rest is twice as long as the one before. */
+/** The backoff starts at the minimum, and doubles up to the maximum. */
 export const firstRest = 1_000
 const longestSpawnRest = 30_000
 
-/** The deaths that count, and the present rest. Times are in milliseconds of the parent's clock. */
+/** Recent deaths and the current backoff. Timestamps are on the parent's monotonic clock. */
 export interface RestartBudget extends ReturnType<typeof newRestartBudget> {}
 
-/** A budget without deaths. */
+/** Creates an unused budget. */
 export function newRestartBudget() {
   return {
-    /** When kids died, within the window. */
+    /** The times of the deaths within the window. */
     deaths: [] as number[],
-    /** The length of the present or last rest; 0 if there is no trouble. */
+    /** The length of the current or last backoff; 0 while kids are healthy. */
     rest: 0,
     /** No spawn before this time. */
     restUntil: Number.NEGATIVE_INFINITY,
@@ -26,19 +27,22 @@ export function newRestartBudget() {
 }
 
 /**
- * The budget of kids that come up and then misbehave. That they come up says nothing here. Only a kid that accepts a
- * connection ends the trouble, and only if it is newer than the last rest.
+ * The budget for kids that come up and then misbehave. Coming up does not reset it: only an
+ * accepted connection does, by a kid spawned after the last backoff began.
  */
 export interface Faults extends ReturnType<typeof noFaults> {}
 
-/** Faults of nobody. `newFrom`: the first kid that is spawned after the rest. */
+/** Creates an unused fault budget. `firstNewKid` is the first kid spawned after the backoff. */
 export function noFaults() {
   return { ...newRestartBudget(), newFrom: 0 as KidNumber }
 }
 
-/** A kid that was up is dead, and at fault. `next` is the number of the next kid. Returns the same as `noteEarlyDeath`. */
+/**
+ * Records the death of a kid that misbehaved after it was up. `nextKid` is the number of the next
+ * kid. Returns the same as `recordEarlyDeath`.
+ */
 export function noteFault(faults: Faults, next: KidNumber, now: number): number {
-  // Without clients nobody can show that the trouble is over.
+  // Without traffic no accept can reset the budget, so it expires.
   if (faults.rest > 0 && now > faults.restUntil + longestSpawnRest) noteUp(faults)
   const rest = noteEarlyDeath(faults, now)
   if (rest > 0) faults.newFrom = next
@@ -46,8 +50,9 @@ export function noteFault(faults: Faults, next: KidNumber, now: number): number 
 }
 
 /**
- * A kid has died before it was up. Returns how long to rest from now. Returns 0 if the budget is not used up, or if a rest
- * is under way: kids that were spawned together die together, and count as one more failure only. `longest`: the longest rest.
+ * Records the death of a kid that was not up yet, and returns the backoff that starts now. Returns
+ * 0 if the budget is not used up, or during a backoff: kids that were spawned together die
+ * together, and count as one failure.
  */
 export function noteEarlyDeath(
   budget: RestartBudget,
@@ -63,7 +68,7 @@ export function noteEarlyDeath(
   return budget.rest
 }
 
-/** The trouble is over: a kid has come up, or has accepted a connection while faults count. */
+/** Resets a budget once a kid has come up or, for the fault budget, has accepted a connection. */
 export function noteUp(budget: RestartBudget): void {
   budget.deaths = []
   budget.rest = 0

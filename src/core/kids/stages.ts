@@ -1,4 +1,6 @@
-/** The life of a kid: from stage to stage, never back. Drawn in docs/dev/design.md. */
+/**
+ * A kid's lifecycle stages and their one-way transitions. See the diagram in docs/dev/design.md.
+ */
 
 import { InternalError } from '../../errors.js'
 import type { State } from '../scoreboard.js'
@@ -8,7 +10,7 @@ import { lowestFreeIndex } from './indexes.js'
 import { type Kid, type KidStage, newKid } from './kid-record.js'
 import { needsPrimary } from './primary.js'
 
-/** What can follow each stage. At any time a kid can be dead. */
+/** The allowed transitions. A kid can also die in any stage. */
 export const nextStages: Record<KidStage, readonly KidStage[]> = {
   pending: ['up', 'leaving', 'killed'],
   up: ['leaving', 'killed'],
@@ -16,7 +18,7 @@ export const nextStages: Record<KidStage, readonly KidStage[]> = {
   killed: [],
 }
 
-/** What a kid is spawned as. */
+/** The parameters for spawning a kid. */
 interface KidPlan {
   readonly index: number
   readonly generation: number
@@ -33,7 +35,7 @@ function nextOfPool(state: State): KidPlan {
   }
 }
 
-/** Adds a kid that is about to be spawned. By default it is the next one of the pool. */
+/** Adds the record of a kid that is about to be spawned, by default as the next pool member. */
 export function addKid(step: Step, plan: KidPlan = nextOfPool(step.state)): Kid {
   const { state, now } = step
   const { index, generation, settings, isPrimary } = plan
@@ -46,7 +48,10 @@ export function addKid(step: Step, plan: KidPlan = nextOfPool(step.state)): Kid 
   return kid
 }
 
-/** Takes a kid to its next stage. A wrong one is a defect of ours, because a kid's lines are checked first. */
+/**
+ * Moves a kid to another stage. An invalid transition is a bug in preforkd, because status lines
+ * are validated first.
+ */
 export function enter(step: Step, kid: Kid, stage: KidStage): void {
   if (!nextStages[kid.stage].includes(stage)) {
     throw new InternalError(`a kid that is ${kid.stage} cannot become ${stage}`)

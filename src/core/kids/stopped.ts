@@ -1,12 +1,13 @@
-/** Kids that SIGSTOP or a debugger has stopped. The parent checks those that owe an answer. */
+/** Handles kids that are paused by SIGSTOP or a debugger while they owe an answer. */
 
 import type { Step } from '../step.js'
 import type { Kid } from './kid-record.js'
 import { killKid } from './leaving.js'
 
 /**
- * A stopped kid does not hang, so `hangTimeout` stands still: somebody may be about to continue it.
- * But unless a debugger holds it, it is replaced when clients wait that no other kid can take.
+ * A stopped kid is not blocked, and may be continued at any moment, so `hangTimeout` is paused. But
+ * unless a debugger is attached, the kid is killed if clients are waiting that no other kid can
+ * take.
  */
 export function onStopped(step: Step, kid: Kid, isDebugged: boolean): void {
   const { state, now } = step
@@ -16,7 +17,8 @@ export function onStopped(step: Step, kid: Kid, isDebugged: boolean): void {
   const orderedAt = order === undefined || order.isStanding ? now : order.at
   const owedFor = now - Math.min(orderedAt, ping?.sentAt ?? now)
   const waitedFor = now - (state.overload.unattendedSince ?? now)
-  // Only half, because other kids were ordered first. Less would count a short burst of clients.
+  // Clients need to wait only half the timeout, because other kids were ordered first. With less, a
+  // short burst would trigger the kill.
   if (owedFor < patience.answer || waitedFor < patience.answer / 2) return
   const detail = `did not answer within ${patience.answer} ms, and no other kid can accept connections`
   killKid(step, kid, 'accept timeout', detail)

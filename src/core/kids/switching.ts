@@ -1,4 +1,7 @@
-/** `reloadStep: 'all'`: the new kids wait for the last of them, and then all clients go to them in one turn. Asked in every turn. */
+/**
+ * `reloadStep: 'all'`: new kids wait until all of them are up, then take over all clients in one
+ * turn.
+ */
 
 import { comeUp } from '../statuses.js'
 import { type Step, wake } from '../step.js'
@@ -7,12 +10,15 @@ import { endReload, letGo } from './generations.js'
 import { endParked } from './keeping.js'
 
 /**
- * How long, in milliseconds, old kids announce the end of kept connections before the switch. On these, clients would go on with the
- * old release.
+ * How long before the switch the old kids start closing keep-alive connections, on which clients
+ * would otherwise keep using the old release.
  */
 const announcesFor = 1_000
 
-/** Switches if the time has come. Once the last new kid is up there is no way back, because clients have been sent away. */
+/**
+ * Switches to the new generation when it is time. Once the last new kid is up there is no rollback,
+ * because connections are already being closed.
+ */
 export function switchOver(step: Step): void {
   const { state, now, effects } = step
   const { generations, pool, settings } = state
@@ -33,7 +39,7 @@ export function switchOver(step: Step): void {
     return
   }
   if (ready.length === 0) {
-    // All have died meanwhile. Others will start.
+    // All new kids have died in the meantime. Wait for their replacements.
     reload.switchAt = undefined
     return
   }

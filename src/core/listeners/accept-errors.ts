@@ -1,17 +1,18 @@
-/** Says what a failed accept means. Used by kids for their accepts, and by the parent for kids' reports and for shedding. */
+/** Classifies accept() errors. Shared by kids and the parent. */
 
 /**
- * What to do about an accept that failed:
- * - `nothing`: the backlog is empty, or the client has withdrawn the connection. This is normal.
- * - `kid`: this kid lacks a resource of its own (descriptors). It leaves and is replaced.
- * - `system`: the whole system lacks a resource. The listener rests for a while.
- * - `listener`: the kid's descriptor is no longer a listening socket. The kid is killed.
+ * The cause of a failed accept(), which determines the reaction:
+ * - `nothing`: the backlog is empty, or the client aborted the connection. This is normal.
+ * - `kid`: this kid is out of file descriptors. It is drained and replaced.
+ * - `system`: the whole system is short of a resource. The listener backs off.
+ * - `listener`: the kid's fd is no longer a listening socket. The kid is killed.
  */
 export type AcceptErrorClass = 'nothing' | 'kid' | 'system' | 'listener'
 
 /*
- * Linux reports pending network errors of the new socket through accept; accept(2) says to treat them like EAGAIN. EPERM is
- * a firewall's refusal. Other systems report ECONNABORTED if a client has gone.
+ * Linux reports pending network errors of the new socket through accept(); accept(2) says to treat
+ * them like EAGAIN. EPERM comes from a firewall rule. Other systems report ECONNABORTED if the
+ * client has disconnected.
  */
 const classes: Record<string, AcceptErrorClass> = {
   EAGAIN: 'nothing',
@@ -28,7 +29,7 @@ const classes: Record<string, AcceptErrorClass> = {
   ENONET: 'nothing',
   ENOPROTOOPT: 'nothing',
   EOPNOTSUPP: 'nothing',
-  // Linux has one number for these two, and Node.js names it by the second.
+  // On Linux, EOPNOTSUPP and ENOTSUP have the same number, and Node.js reports it as ENOTSUP.
   ENOTSUP: 'nothing',
   ETIMEDOUT: 'nothing',
   EMFILE: 'kid',
@@ -41,19 +42,19 @@ const classes: Record<string, AcceptErrorClass> = {
 }
 
 /**
- * The class of an errno's name. An unknown one counts as `system`: the listener rests and the log says so, but no kid is
- * harmed.
+ * Classifies an errno name. An unknown one counts as `system`: the listener backs off and the error
+ * is logged, but no kid is killed.
  */
 export function classOfAcceptError(code: string): AcceptErrorClass {
   return classes[code] ?? 'system'
 }
 
-/** Whether the error means that no connection waits. */
+/** Whether the errno means that the backlog is empty. */
 export function saysEmpty(code: string): boolean {
   return code === 'EAGAIN' || code === 'EWOULDBLOCK'
 }
 
-/** Whether another accept may be tried at once, because the failure concerned only one connection. */
+/** Whether accept() can be retried immediately, because the error affected only one connection. */
 export function mayAcceptAgain(code: string): boolean {
   return classes[code] === 'nothing' && !saysEmpty(code)
 }

@@ -1,56 +1,72 @@
-/** The parent's record of one listener: its backlog, its open orders and its troubles. Made at the start. */
+/** The parent's record of one listener: its backlog, its accept attempts and its backoff. */
 
 import type { KidNumber, ListenerNumber } from '../numbers.js'
 
 /** One listener, as the parent sees it. */
 export interface ListenerState extends ReturnType<typeof newListenerState> {}
 
-/** The record of a listener before its backlog was first read. `depthKnown`: whether its length can be read. */
+/** Creates a listener's record. `depthKnown`: whether the length of its backlog can be read. */
 export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
   return {
     number,
     depthKnown,
     watched: false,
     open: true,
-    /** The kid whose program has last closed its server here, unless one has listened since. */
+    /** The last kid whose program closed its server here. Cleared when a program listens again. */
     closedBy: undefined as { kid: KidNumber; at: number } | undefined,
-    /** How long after its kid was up a program has last begun to listen here. */
+    /** How long after its kid came up a program last started listening here. */
     lateByMs: 0,
-    /** How many kids at least are ordered at once because orders are late: 0, 1, 2, 4 … */
+    /** The minimum number of kids to order at once while orders are late: 0, 1, 2, 4 and so on. */
     ordersAtOnce: 0,
     /**
-     * The number of the present attempt. It ends when a kid accepts or the listener is watched again. Until then, a kid that
-     * has answered 0 is not ordered again.
+     * The number of the current attempt, which ends when a kid accepts or the listener is watched
+     * again. Within an attempt, a kid that has answered 0 is not ordered again.
      */
     attempt: 0,
-    /** What was found out since the backlog was last read. The next reading decides what it means. */
+    /**
+     * Observations since the backlog length was last read. The next reading decides what they mean.
+     */
     findings: {
       /** Orders have become late, so other kids must be ordered. */
       lapsed: false,
-      /** Kids that found no connection and have no excuse. They are at fault, unless the backlog is empty. */
+      /**
+       * Kids that answered 0 without a known reason. They are at fault, unless the backlog is
+       * empty.
+       */
       emptied: [] as KidNumber[],
-      /** Kids whose accept failed with EINVAL. They are at fault, unless the listener was shut down. */
+      /**
+       * Kids whose accept() failed with EINVAL. They are at fault, unless the listener was shut
+       * down.
+       */
       accused: [] as KidNumber[],
     },
-    /** Orders with a smaller number are not suspicious if they find nothing. Whether any kid is suspected at present. */
+    /**
+     * Empty answers to orders below this sequence number are not suspicious. `hasSuspects`: whether
+     * any kid has suspicious empty answers.
+     */
     trustedBefore: 0,
     hasSuspects: false,
     /**
-     * `accepted`: connections that kids have accepted. `taken`: these, and connections that the parent has shed or that dead
-     * kids may have accepted. So the backlog has moved by at most that many.
+     * `accepted`: connections that kids have accepted. `taken`: those, plus connections that the
+     * parent has shed or that dead kids may have accepted. At most `taken` have left the backlog.
      */
     accepted: 0,
     taken: 0,
-    /** The listener rests until this time, because the system lacks a resource. */
+    /** The listener backs off until this time, because the system is short of a resource. */
     restUntil: Number.NEGATIVE_INFINITY,
-    /** When kids that answered 0 are ordered again (Infinity: no such kids), and how long that wait is. */
+    /**
+     * When to retry the kids that answered 0 (Infinity if there are none), and the current retry
+     * delay.
+     */
     retryAt: Number.POSITIVE_INFINITY,
     retryWait: 0,
-    /** Whether the present trouble was reported. */
+    /** Whether the current backoff has been reported. */
     saidResting: false,
     /** While stopping: how many of the waiting connections must still be accepted. */
     toServe: Number.POSITIVE_INFINITY,
-    /** How many connections had arrived at past times, while connections wait. The oldest comes first. */
+    /**
+     * Samples of the total number of arrivals, oldest first. Kept while the backlog is not empty.
+     */
     tail: [] as { at: number; arrived: number }[],
   }
 }

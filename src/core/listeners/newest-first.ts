@@ -1,4 +1,7 @@
-/** Newest first: while clients give up in a standing queue, the queue moves from the kernel into the kids. */
+/**
+ * Adaptive LIFO: while clients give up in a standing queue, the queue moves from the kernel into
+ * the kids.
+ */
 
 import type { Status } from '../../protocol/statuses.js'
 import { rankOf } from '../canary/share.js'
@@ -13,20 +16,25 @@ import type { ListenerState } from './listener-record.js'
 import { mayReorder } from './queue-order.js'
 
 /*
- * The kernel's backlog is first in, first out. Once clients wait there for longer than their
- * timeout, kids work only for clients who have gone. Only a kid can reorder requests, so:
+ * The kernel's backlog is FIFO. Once clients wait there for longer than their timeout, kids only
+ * work for clients that have gone. Only a kid can reorder requests, so:
  *
- *   1. A kid says `overload on` while its clients give up (kid/kernel/loop/overload.ts).
- *   2. While any kid says so, all are told `lifo`. Each answers `queues LISTENER` for the listeners
- *      that have HTTP clients. Other listeners, and kids that do not answer, are served as always.
- *   3. Such a kid gets orders `queue`, which need no slot: the connections begin parked. It reports
- *      the length of its queue with `queued`, and all queues together stay within `backlog`.
- *   4. When the last kid has said `overload off`, or has ended, all are told `fifo`.
+ *   1. A kid sends `overload on` while its clients give up (kid/kernel/loop/overload.ts).
+ *   2. While any kid is overloaded, all are sent `lifo`. Each answers `queues LISTENER` for the
+ *      listeners that have HTTP clients. Other listeners, and kids that do not answer, work as
+ *      usual.
+ *   3. Such a kid gets `queue` orders, which need no slot: the connections start out parked. It
+ *      reports its queue length with `queued`, and all queues together stay within `backlog`.
+ *   4. When the last overloaded kid has sent `overload off` or exited, all are sent `fifo`.
  */
 
-/** The most connections of one order. The kid reads their requests in one turn of its event loop. */
+/**
+ * The maximum number of connections per order. The kid reads their requests in one event loop turn.
+ */
 const maxBatch = 64
-/** A full kid that has started nothing for this long gets no more, while others can take them. */
+/**
+ * A full kid that has started no request for this long is skipped while other kids are available.
+ */
 const stuckAfterMs = 500
 
 export type OverloadStatus = Extract<
@@ -34,7 +42,7 @@ export type OverloadStatus = Extract<
   { type: 'abandoned' | 'overload' | 'queues' | 'queued' }
 >
 
-/** Handles a kid's line about an overload. Returns why it breaks the protocol, or undefined. */
+/** Handles an overload-related status line. Returns the protocol violation, if any. */
 export function onOverloadStatus(
   { state, now }: Step,
   kid: Kid,
@@ -61,8 +69,8 @@ export function onOverloadStatus(
 }
 
 /**
- * In the kernel these requests would have outlived a reload. So a replaced kid has time for as long
- * as its queue gets shorter, but for no more than a few times its usual time. A stop has its own end.
+ * In the kernel's backlog these requests would have survived a reload. So a replaced kid gets more
+ * time while its queue shrinks, up to ten times `leaveTimeout`, and never past a stop's deadline.
  */
 function extendLeaving({ settings, ending }: State, kid: Kid, now: number): void {
   if (kid.overdue !== 'stop timeout') return
@@ -70,7 +78,9 @@ function extendLeaving({ settings, ending }: State, kid: Kid, now: number): void
   kid.deadline = Math.max(kid.deadline, Math.min(latest, now + settings.leaveTimeout))
 }
 
-/** Begins or ends the mode, and tells the kids. Called in every turn, before orders are given. */
+/**
+ * Turns LIFO mode on or off, and notifies the kids. Runs in every turn, before orders are given.
+ */
 export function switchQueueOrder(step: Step): void {
   const { state, effects } = step
   let isOn = false
@@ -81,7 +91,7 @@ export function switchQueueOrder(step: Step): void {
   if (!isOn && !state.isNewestFirst) return
   if (isOn !== state.isNewestFirst) {
     state.isNewestFirst = isOn
-    // Deadlines for `maxAge` count again, or no longer.
+    // `maxAge` deadlines are suspended in LIFO mode, so recompute the next deadline.
     state.due = step.now
     effects.push({ type: 'newestFirst', on: isOn })
   }
@@ -104,15 +114,15 @@ function queuesAt(kid: Kid, listener: ListenerNumber): boolean {
   return takesOrders && kid.queuesAt.includes(listener) && listensAt(kid, listener)
 }
 
-/** Whether the connections of a listener go to the queues of kids, instead of to free slots. */
+/** Whether a listener's connections go to the kids' queues instead of to free slots. */
 export function isQueuedInKids(state: State, listener: ListenerNumber): boolean {
   return state.isNewestFirst && [...state.kids.values()].some((kid) => queuesAt(kid, listener))
 }
 
 /**
- * As `shareOut`, for the queues: those with the shortest come first. An order is for a whole batch,
- * however few wait now. A busy kid reads it many milliseconds later, and should then take all that
- * have come. Besides, the length of a Unix socket's backlog is not known.
+ * Like `assignConnections`, but for queues: the shortest queue comes first. Each order is for a
+ * full batch, however few connections wait now, because a busy kid reads it many milliseconds later
+ * and should then take all that have arrived. Also, the backlog length of a Unix socket is unknown.
  */
 export function shareToQueues(
   { state, now }: Step,
@@ -125,12 +135,12 @@ export function shareToQueues(
   const queueing = all.filter((kid) => queuesAt(kid, number))
   let room = state.settings.backlog - queuedInKids(state)
   for (const kid of all) if (kid.order?.isForQueue) room -= unansweredBy(kid)
-  // A kid that blocks must not keep all the room for itself.
+  // Split the room evenly, so that one blocked kid cannot reserve all of it.
   const batch = Math.min(maxBatch, Math.ceil(room / queueing.length))
   const areAllStuck = queueing.every((kid) => isStuck(kid, now))
   const isAble = (kid: Kid) => {
     if (kid.emptyAttempt[number] === attempt) return false
-    // A kid of an earlier release takes one connection for each free slot, as always.
+    // A kid from an earlier release has no queue, and takes connections only into free slots.
     if (!queueing.includes(kid)) return isIdle(kid) && listensAt(kid, number)
     return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
   }
@@ -152,26 +162,26 @@ export function shareToQueues(
   return shares
 }
 
-/** Whether long requests have taken all slots, so that the kid could not start what it queues. */
+/** Whether long requests occupy all slots, so that the kid cannot start its queued requests. */
 function isStuck(kid: Kid, now: number): boolean {
   return !kid.stretches && isFull(kid) && now - (kid.holds.at(-1)?.since ?? now) >= stuckAfterMs
 }
 
-/** Whether a kid that queues is not ordered because it has just answered 0. */
+/** Whether a queueing kid is being skipped because it answered 0 in this attempt. */
 export function hasFoundNothing({ state }: Step, listener: ListenerNumber): boolean {
   const { attempt } = listenerOf(state, listener)
   const kids = [...state.kids.values()]
   return kids.some((kid) => queuesAt(kid, listener) && kid.emptyAttempt[listener] === attempt)
 }
 
-/** How many requests wait in the queues of all kids. */
+/** The total number of requests in the queues of all kids. */
 export function queuedInKids({ kids }: State): number {
   let sum = 0
   for (const { queued } of kids.values()) sum += queued
   return sum
 }
 
-/** Whether one more kid would shorten the queues: no overloaded kid is short of CPU. */
+/** Whether another kid would shorten the queues, that is, no overloaded kid is short of CPU. */
 export function mayGrowForQueues({ kids }: State): boolean {
   return [...kids.values()].every(({ overload, stage }) => overload !== 'on' || stage !== 'up')
 }

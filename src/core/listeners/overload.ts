@@ -1,4 +1,6 @@
-/** Overload: decides whether there is one, what to shed, and when to report it. Asked at the end of every turn. */
+/**
+ * Tracks and reports overload, and finds the connections to shed. Runs at the end of every turn.
+ */
 
 import type { HeldConnection } from '../events.js'
 import { mayNotify } from '../notices.js'
@@ -7,20 +9,22 @@ import type { State } from '../scoreboard.js'
 import { type Step, wake } from '../step.js'
 import type { ListenerState } from './listener-record.js'
 
-/** How long, in milliseconds, connections must wait in vain before the log reports a graceful overload. */
+/** How long connections must wait with no capacity before a graceful overload is reported. */
 const announceAfter = 100
-/** How long, in milliseconds, an overload must have been over before the log says so. */
+/** How long an overload must be over before its end is reported. */
 const quietAfter = 1_000
-/** The shortest time, in milliseconds, between two messages to kids about pressure. */
+/** The minimum time between two rounds of `pressure` notices. */
 const pressureGap = 10
-/** How many of the oldest connections the log names. */
+/** How many of the oldest connections the log lists. */
 const named = 3
-/** How many connections of one listener the parent sheds in one turn. Its event loop must go on. */
+/**
+ * The maximum number of connections shed per listener and turn, to keep the event loop responsive.
+ */
 export const shedBurst = 64
 
 /**
- * Records overload, and reports its beginning and end. `full`: no kid has a free slot, no kid is starting, and none may be
- * spawned. `hopeless`: besides, connections wait.
+ * Updates the overload state, and reports its start and end. `full`: no kid has a free slot, none
+ * is starting, and none may be spawned. `overloaded`: connections are waiting as well.
  */
 export function noteOverload(
   step: Step,
@@ -50,7 +54,8 @@ export function noteOverload(
     overload.lastSeen = now
   }
   if (!full) overload.hadRoom = true
-  // Perhaps nobody waits only because all were shed. Until a slot has been free, whoever comes next waits in vain too.
+  // The backlog may be empty only because it was shed. The overload lasts until a slot has been
+  // free.
   if (overload.announced === undefined || !overload.hadRoom) return
   const over = overload.lastSeen + quietAfter
   if (now < over) {
@@ -62,9 +67,9 @@ export function noteOverload(
 }
 
 /*
- * Send pressure once per overload period, immediately: idle connections must not keep others waiting. If a kid gets a
- * connection later in the period, it asks the kernel itself whether connections wait. Keep a short gap between two periods.
- * Otherwise a parent at the edge of its capacity would do little else.
+ * Sends `pressure` once per overload period, immediately, so that idle connections do not keep
+ * others waiting. A kid that gets a connection later in the period checks the backlog itself. The
+ * minimum interval keeps a parent at the edge of its capacity from doing little else.
  */
 function press(step: Step): void {
   const { state, now, effects } = step
@@ -84,17 +89,17 @@ function press(step: Step): void {
   }
 }
 
-/** Milliseconds of overload so far, including the present period. */
+/** The total milliseconds of overload, including the current period. */
 export function timeOverloaded(state: State, now: number): number {
   const { began, total } = state.overload
   return began === undefined ? total : total + now - began
 }
 
 /**
- * How many connections at the head of a listener's backlog have waited longer than shedAfter. The backlog is first in,
- * first out. So a connection that had arrived at some past moment, and was not taken since, has waited at least since then.
- * Connections that kids may have taken without having said so count as taken: it is better to shed too few than the wrong
- * ones. Call this once a turn with the present length of the backlog.
+ * How many connections at the head of a listener's backlog have waited longer than shedAfter. The
+ * backlog is FIFO, so a connection that had arrived by some past sample and has not been taken has
+ * waited at least since then. Connections of unanswered orders count as taken: shedding too few is
+ * better than shedding the wrong ones. Call this once per turn with the current backlog length.
  */
 export function waitedTooLong(step: Step, listener: ListenerState, depth: number): number {
   const { state, now } = step
@@ -121,7 +126,7 @@ export function waitedTooLong(step: Step, listener: ListenerState, depth: number
   return Math.max(0, oldest.arrived - listener.taken - unansweredOf(state, listener.number))
 }
 
-/** The connections that kids have had for longest, a few of them. */
+/** The few connections that have occupied a slot longest. */
 export function oldestHeld(state: State, now: number): HeldConnection[] {
   return [...state.kids.values()]
     .flatMap(({ number, holds }) =>

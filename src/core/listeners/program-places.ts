@@ -1,4 +1,4 @@
-/** Listeners that programs open and close themselves. Asked in every round. */
+/** Tracks listeners that programs open and close themselves with listen() and close(). */
 
 import type { Event } from '../events.js'
 import { type Kid, listensAt } from '../kids/kid-record.js'
@@ -10,17 +10,17 @@ import { isWorker, leaderOf } from '../units/members.js'
 import { type ListenerState, newListenerState } from './listener-record.js'
 import { unwatch } from './resting.js'
 
-/** A program has opened a listener, perhaps again. */
+/** Handles a listener that a program has opened or reopened. */
 export function onOpened(
   { state, effects }: Step,
   event: Extract<Event, { type: 'opened' }>,
 ): void {
   const { listener, depthKnown } = event
   const { accepted, taken } = state.listeners[listener] ?? { accepted: 0, taken: 0 }
-  // Nothing waits there, and nobody is at fault. Only the counts go on.
+  // Start from a fresh record, and carry over only the counts.
   state.listeners[listener] = { ...newListenerState(listener, depthKnown), accepted, taken }
   if (!hasClosedAll(state)) return
-  // A stop has begun while it was being opened.
+  // A stop began while the listener was being opened.
   state.listeners[listener].open = false
   effects.push({ type: 'closeListener', listener, handedOver: false })
 }
@@ -29,10 +29,10 @@ export function onOpened(
 const graceMs = 1_000
 /** How much longer than its predecessor a program may take to open a port. */
 export const minPortWaitMs = 10_000
-/** A port that was opened later than this is no part of the startup. */
+/** A port that was opened later than this is not treated as part of the startup. */
 const maxLateByMs = 60_000
 
-/** The program of a kid serves a listener, or no longer does. */
+/** Handles a kid's program that starts or stops serving a listener. */
 export function onListens(step: Step, event: Extract<Event, { type: 'listens' }>): void {
   const { state, now } = step
   const kid = kidOf(state, event.kid)
@@ -46,7 +46,7 @@ export function onListens(step: Step, event: Extract<Event, { type: 'listens' }>
     return
   }
   kid.listensAt?.delete(listener.number)
-  // A program that ends closes its servers. Others will serve there.
+  // An exiting program closes its servers, but other kids will keep serving the listener.
   if (isGoing(kid) || state.phase !== 'running' || !state.settings.programsListen) return
   if (unit !== undefined && isWorker(kid)) unit.vacatedAt = now
   else listener.closedBy = { kid: kid.number, at: now }
@@ -61,7 +61,10 @@ export function portWaitMs({ lateByMs }: ListenerState): number {
   return lateByMs > maxLateByMs ? graceMs : minPortWaitMs + lateByMs
 }
 
-/** Refuses clients where no program listens any more, and none is expected to. Until then they wait. */
+/**
+ * Shuts listeners that no program serves or is expected to serve, so that clients are refused.
+ * Until then, clients wait in the backlog.
+ */
 export function shutUnserved(step: Step): void {
   const kids = [...step.state.kids.values()].filter((kid) => !isGoing(kid))
   for (const listener of step.state.listeners) {
@@ -77,7 +80,7 @@ function shutTime(kids: readonly Kid[], listener: ListenerState): number {
   const { closedBy } = listener
   const closer = kids.find(({ number }) => number === closedBy?.kid)
   if (closedBy !== undefined && closer?.stage === 'up') {
-    // A program that has closed all its servers is about to exit, or its kid to be replaced.
+    // A program that has closed all its servers is about to exit or to be replaced.
     const keepsRunning = closer.unit !== undefined || closer.listensAt?.size !== 0
     return keepsRunning ? closedBy.at + graceMs : Number.POSITIVE_INFINITY
   }
@@ -102,7 +105,7 @@ function shut(step: Step, listener: ListenerState): void {
   )
 }
 
-/** Whether a kid may be ordered there. */
+/** Whether any kid is available for an order on this listener. */
 export function hasAnyAt(step: Step, listener: ListenerNumber): boolean {
   const { idle, stretching } = census(step)
   if (idle + stretching === 0) return false

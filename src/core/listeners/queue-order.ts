@@ -1,13 +1,13 @@
-/** Whether the options allow the newest request to be served first. Asked by the parent and by kids. */
+/** Whether the options allow serving the newest request first. Shared by the parent and kids. */
 
 interface Settings {
-  /** Undefined in a kid whose parent is of an earlier release. */
+  /** Undefined in a kid whose parent is from an earlier release. */
   readonly queueOrder?: 'adaptive' | 'fifo'
   readonly overload: 'graceful' | 'abrupt'
   readonly maxOrders?: number | undefined
 }
 
-/** The classic round, with one order at a time, stays as the essay describes it. */
+/** The classic round (`maxOrders: 1`, one order at a time) is never reordered. */
 export function mayReorder({ queueOrder, overload, maxOrders }: Settings): boolean {
   return queueOrder === 'adaptive' && overload === 'graceful' && maxOrders !== 1
 }

@@ -1,18 +1,24 @@
-/** Lets a listener rest while it makes no sense to accept from it. This keeps failures from becoming a busy loop. */
+/**
+ * Backs off from a listener while accepting is pointless, so that failures do not cause a busy
+ * loop.
+ */
 
 import type { Step } from '../step.js'
 import type { ListenerState } from './listener-record.js'
 
-/** The longest rest, in milliseconds. Also used if a resource is missing (OpenSSH and HAProxy pause for the same time). */
+/** The maximum retry delay, and the pause when a resource is short (as in OpenSSH and HAProxy). */
 const longestRest = 100
 
-/** The poller need not tell any more of connections that come. */
+/** Stops polling the listener for new connections. */
 export function unwatch({ effects }: Step, listener: ListenerState): void {
   if (listener.watched) effects.push({ type: 'unwatch', listener: listener.number })
   listener.watched = false
 }
 
-/** Leaves the listener alone for 100 ms. Reports the `code` once, until a kid accepts again. Without one, others report why. */
+/**
+ * Pauses the listener for 100 ms. `code` is reported once, until a kid accepts again. Without a
+ * `code`, the cause is reported elsewhere.
+ */
 export function rest(step: Step, listener: ListenerState, code?: string): void {
   if (code !== undefined) sayResting(step, listener, code)
   listener.restUntil = step.now + longestRest
@@ -25,8 +31,9 @@ function sayResting({ effects }: Step, listener: ListenerState, code: string): v
 }
 
 /**
- * All idle kids have answered 0, but the backlog is not empty. They are ordered again after 1, 2, 4 … 100 ms, until a kid
- * accepts. At 100 ms this is reported. A kid that becomes idle meanwhile is ordered at once.
+ * Schedules a retry when all idle kids have answered 0 although the backlog is not empty. The delay
+ * doubles from 1 ms to 100 ms until a kid accepts, and reaching 100 ms is reported. A kid that
+ * becomes idle in the meantime is ordered immediately.
  */
 export function retryLater(step: Step, listener: ListenerState): void {
   if (listener.retryAt !== Number.POSITIVE_INFINITY) return
@@ -36,8 +43,8 @@ export function retryLater(step: Step, listener: ListenerState): void {
 }
 
 /**
- * Begins a new attempt: kids that answered 0 may be ordered again. `isOver`: a kid has accepted, so there is no trouble any
- * more.
+ * Begins a new attempt, in which kids that answered 0 may be ordered again. `hasRecovered`: a kid
+ * has accepted, so the backoff is reset.
  */
 export function newAttempt(listener: ListenerState, isOver = false): void {
   listener.attempt++

@@ -1,4 +1,4 @@
-/** Chooses the kids that accept waiting connections, and how many each accepts. Used by the round. */
+/** Chooses which kids accept the waiting connections, and how many each one gets. */
 
 import { rankOf } from '../canary/share.js'
 import { type Kid, listensAt } from '../kids/kid-record.js'
@@ -10,7 +10,7 @@ import type { ListenerNumber } from '../numbers.js'
 import type { State } from '../scoreboard.js'
 import { census, type Step } from '../step.js'
 
-/** One kid's part of the waiting connections. */
+/** The waiting connections assigned to one kid. */
 export interface Share {
   kid: Kid
   count: number
@@ -19,19 +19,19 @@ export interface Share {
 }
 
 /**
- * Shares out `waiting` connections of a listener over idle kids: at most `mostKids` of them. After late orders it takes at
- * least `leastKids`, if there are that many.
+ * Distributes `waiting` connections of a listener over at most `maxKids` idle kids. After late
+ * orders it uses at least `minKids`, if that many are idle.
  *
- * Each kid gets one connection first. Kids get more than one only if more connections wait than kids are idle. The order of
- * the kids:
- * - the kid that holds least (load.ts); but among kids that serve equally many connections, a
- *   canary comes first or last, so that it gets its share;
- * - then a kid that is suspected of accepting nothing, so that this is soon known;
- * - then a kid on its last connections, whose successor is already there;
+ * Each kid gets one connection first, and more only if more connections wait than kids are idle.
+ * Kids are preferred in this order:
+ * - the least loaded kid (load.ts); among kids with equally many active connections, a canary comes
+ *   first or last so that it gets its share;
+ * - then a kid suspected of accepting nothing, to settle that quickly;
+ * - then a kid near its connection limit, whose successor is already running;
  * - then the kid that became idle last (`warm`) or first (`fair`).
  *
- * Kids that have answered 0 in this attempt are left out. If no kid is idle, those that stretch get one connection each: one that
- * computes takes no more than it finishes.
+ * Kids that answered 0 in this attempt are skipped. If no kid is idle, kids that can overcommit get
+ * one connection each, so a CPU-bound kid accepts no more than it finishes.
  */
 export function shareOut(
   step: Step,
@@ -57,7 +57,7 @@ export function shareOut(
   let best = able[0]
   if (best === undefined) return []
   if (wanted === 1) {
-    // Usually one connection waits. To sort 256 kids for it would cost more than the order itself.
+    // Fast path for a single connection: sorting 256 kids would cost more than the order itself.
     for (let at = 1; at < able.length; at++) {
       const kid = able[at] as Kid
       if (compare(kid, best, number, step.state) < 0) best = kid
@@ -65,15 +65,17 @@ export function shareOut(
     return [{ kid: best, count: 1 }]
   }
   able.sort((a, b) => compare(a, b, number, step.state))
-  // Share out over all of them, even if fewer may be ordered at once. The others get their orders next.
+  // Distribute over all candidates, even if fewer may be ordered at once. The rest are ordered
+  // next.
   const shares = able.slice(0, Math.max(waiting, leastKids)).map((kid) => ({ kid, count: 1 }))
-  // While orders are late, each kid gets one connection only. A kid that has just recovered may block again, and the late
-  // kids take their part when they recover. (4 kids x 8 slots, a fifth of connections blocking: p99 -37 %.)
+  // While orders are late, each kid gets only one connection: a kid that has just recovered may
+  // block again, and the late kids take their part when they recover. (4 kids x 8 slots, a fifth of
+  // connections blocking: p99 -37%.)
   if (census(step).late === 0 && able === idle) fill(shares, waiting - shares.length)
   return shares.slice(0, mostKids)
 }
 
-/** Compares two kids: the one to be ordered first comes first. */
+/** Sorts the kid that should be ordered first to the front. */
 function compare(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
   const { canary } = state.generations
   const { pick } = state.settings

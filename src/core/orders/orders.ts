@@ -1,4 +1,4 @@
-/** The books of an order. Used wherever an order begins, becomes late or ends. */
+/** The bookkeeping of an order: giving it, marking it late, and ending it. */
 
 import { awaitAnswer } from '../kids/clock.js'
 import { isFull, type Kid, type Order } from '../kids/kid-record.js'
@@ -10,13 +10,13 @@ import type { Step } from '../step.js'
 const never = Number.POSITIVE_INFINITY
 
 /*
- * An order is in the record of its kid, and nowhere else. While it is neither late nor standing, its listener has promised
- * connections to the kid: census.ts counts them.
+ * An order is stored only in its kid's record. While it is neither late nor standing, it reserves
+ * connections in the listener's backlog; census.ts counts those.
  */
 
 /**
- * Orders a kid to accept connections. If the order is standing, it is for the next free slots, and the kid may be full. Its
- * time begins when a slot is free: see `freeSlots`.
+ * Orders a kid to accept connections. A standing order is for the next free slots, so the kid may
+ * be full; its timeout starts when a slot is free (see `freeSlots`).
  */
 export function giveOrder(
   step: Step,
@@ -33,7 +33,7 @@ export function giveOrder(
   const order = { seq, listener, count, at: never, due: never, ...rest }
   if (!standing || !isBusy || kid.stretches) awaitAnswer(order, kid, step.now)
   kid.order = order
-  // In a trial, the kid may have said that it leaves while the order was on its way.
+  // In a test, the kid may have sent `leaving` while the order was in transit.
   if (kid.stage === 'up') kid.since = step.now
   counters.orders++
   if (standing) counters.standing++
@@ -42,32 +42,35 @@ export function giveOrder(
   step.effects.push(isForQueue ? { ...effect, forQueue: true } : effect)
 }
 
-/** Parked connections have filled the slots of a kid again. */
+/** Resumed connections have filled the kid's slots again, so an empty answer is not its fault. */
 export function excuseAnswer({ order, stretches }: Kid): void {
   if (order === undefined || stretches) return
   order.excused = true
   if (order.isStanding) order.at = order.due = never
 }
 
-/** A kid has accepted connections for a standing order, which lasts until it has accepted all, or has found nothing. */
+/**
+ * Subtracts accepted connections from a standing order, which stays open until the kid has accepted
+ * all of them or finds the backlog empty.
+ */
 export function spendOrder(state: State, kid: Kid, order: Order, count: number, now: number): void {
   order.count -= count
   awaitAnswer(order, kid, now)
   trustOthers(state, listenerOf(state, order.listener))
 }
 
-/** Takes back an order that has never reached its kid. */
+/** Cancels an order that never reached its kid. */
 export function takeBackOrder(state: State, kid: Kid, order: Order): void {
   state.counters.orders--
   if (order.isStanding) state.counters.standing--
   endOrder(state, kid, order)
 }
 
-/** An order has become late. Its listener no longer waits for the answer, so other kids are ordered. */
+/** Marks an order as late. Its listener stops waiting for the answer, so other kids are ordered. */
 export function lapseOrder(state: State, kid: Kid, order: Order, now: number): void {
   order.late = true
   const listener = listenerOf(state, order.listener)
-  // All orders that become late in one turn count as one. Each such turn orders more kids: 1, 2, 4 …
+  // Orders that become late in the same turn count as one. Each such turn doubles the kids ordered.
   if (!listener.findings.lapsed) listener.ordersAtOnce = Math.max(1, 2 * listener.ordersAtOnce)
   listener.findings.lapsed = true
   if (kid.stage === 'up') kid.since = now
@@ -79,7 +82,10 @@ export function endOrder(state: State, kid: Kid, order: Order): void {
   if (order.isStanding || order.late) trustOthers(state, listenerOf(state, order.listener))
 }
 
-/** An order without a promise may have taken connections that were promised to others. These then found nothing. */
+/**
+ * Clears all suspicion: a late or standing order may have taken connections reserved for other
+ * kids, which explains their empty answers.
+ */
 function trustOthers(state: State, listener: ListenerState): void {
   listener.trustedBefore = state.numbers.nextSeq
   listener.findings.emptied.length = 0
@@ -89,8 +95,8 @@ function trustOthers(state: State, listener: ListenerState): void {
 }
 
 /**
- * How many connections of a listener kids may have accepted without having said so: the sum of all open orders, also late
- * and standing ones.
+ * How many connections of a listener kids may have accepted but not yet reported: the sum of all
+ * open orders, including late and standing ones.
  */
 export function unansweredOf(state: State, listener: ListenerNumber): number {
   let sum = 0
@@ -100,7 +106,10 @@ export function unansweredOf(state: State, listener: ListenerNumber): number {
   return sum
 }
 
-/** How many connections a kid may have accepted without having said so. It answers before it has more than its slots. */
+/**
+ * How many connections a kid may have accepted but not yet reported. It answers before it exceeds
+ * its slots.
+ */
 export function unansweredBy({ order, slots }: Kid): number {
   if (order === undefined) return 0
   return order.isForQueue ? order.count : Math.min(order.count, slots)

@@ -1,4 +1,4 @@
-/** Decides who gets standing orders: quick kids that are idle, and busy kids. Asked in every round. */
+/** Decides which kids get standing orders: busy kids, and idle kids that are quick. */
 
 import { type Kid, listensAt } from '../kids/kid-record.js'
 import { stateOf } from '../kids/kid-states.js'
@@ -7,30 +7,32 @@ import { census, type Step } from '../step.js'
 import { giveOrder } from './orders.js'
 
 /**
- * How many connections a quick kid gets with one standing order, one after another. With one each, such a kid would wait
- * for its parent between two connections.
+ * The maximum number of connections in one standing order for a quick kid. With one connection per
+ * order, the kid would wait for the parent between connections.
  */
 const mostAhead = 8
 /**
- * A kid is quick if its last connection had a slot for less than this, in milliseconds. So connections at another listener
- * wait for at most 8 such times until a kid is free for them.
+ * A kid is quick if its last connection held a slot for less than this. So connections on another
+ * listener wait at most 8 times this long for a free kid.
  */
 export const QUICK = 5
 
 /*
- * Without a standing order, a kid that has finished says so, sleeps, is ordered and wakes, while connections wait. With one,
- * it accepts its next connection at once, and reports the end and the answer together. The order lasts until the kid has
- * accepted as many connections as it asks for, or until it has found nothing.
+ * Without a standing order, a kid that finishes a connection reports it, sleeps, is ordered and
+ * wakes up, all while connections wait. With one, it accepts the next connection immediately, and
+ * sends `done` and `accepted` together. The order stays open until the kid has accepted the full
+ * count or finds the backlog empty.
  *
- * A standing order is no promise: the connection stays in the backlog, and whoever is free first accepts it. So nobody waits
- * for a kid that blocks. Idle kids are ordered as if there were no standing orders. These neither hide an overload nor keep
- * the pool from growing. If a standing order finds nothing, the answer is 0, and nobody is at fault.
+ * A standing order reserves nothing: the connection stays in the backlog for whichever kid is free
+ * first, so no client waits for a blocked kid. Idle kids are ordered as if there were no standing
+ * orders, which neither hide an overload nor keep the pool from growing. An empty answer to a
+ * standing order is not a fault.
  *
- * There are none:
- *   - in the classic round, where every order is waited for;
- *   - if connections may be shed: the parent must know then how many kids have taken from the backlog;
- *   - while kids serve the newest request first, which keeps their slots taken;
- *   - once the server stops or is parked. There is no recall, but `leave` makes a standing order void.
+ * Standing orders are not used:
+ *   - in the classic round, where the parent waits for every answer;
+ *   - if connections may be shed, because the parent must know how many have left the backlog;
+ *   - in LIFO mode, which keeps all slots occupied;
+ *   - once the server is stopping or parked. They cannot be recalled, but `leave` voids them.
  */
 function mayStand({ phase, settings, isNewestFirst }: State): boolean {
   if (isNewestFirst) return false
@@ -40,26 +42,28 @@ function mayStand({ phase, settings, isNewestFirst }: State): boolean {
 }
 
 /**
- * For how many connections an idle kid gets a standing order instead of a normal one; 0 if it gets none. If a kid is quick,
- * it has served its connection before the parent hears that it was accepted, so it seems to be idle all the time. `part` and
- * `left` are as in `countFor`.
+ * The size of the standing order that an idle kid gets instead of a normal one; 0 for none. A quick
+ * kid finishes its connection before the parent reads `accepted`, so it always appears idle. See
+ * `standingOrderSize` for `fairShare` and `uncovered`.
  */
 export function aheadFor(state: State, kid: Kid, part: number, left: number): number {
   return kid.isQuick && takesMore(kid) && mayStand(state) ? countFor(kid, part, left) : 0
 }
 
 /**
- * Gives standing orders to busy kids. `unserved`: for each listener, how many waiting connections no order covers.
+ * Gives standing orders to busy kids. `unserved` has, per listener, the waiting connections that no
+ * order covers.
  *
- * Each kid gets its part of what waits, rounded down. So if fewer connections wait than there are kids, it gets none: the
- * others would probably be quicker, and it would find nothing.
+ * Each kid gets an equal share, rounded down. So with fewer connections than kids it gets none:
+ * another kid would probably be faster, and it would find nothing.
  */
 export function orderAhead(step: Step, unserved: readonly number[]): void {
   const { state } = step
   const { idle, stretching, staying, orders } = census(step)
   if (idle + stretching > 0 || !mayStand(state)) return
   if (unserved.every((waiting) => waiting < staying)) return
-  // Kids that always have a standing order are never idle. Nobody would serve a listener at which only a few wait.
+  // Kids that always have a standing order are never idle, so a listener with a short backlog would
+  // starve.
   if (unserved.some((waiting) => waiting > 0 && waiting < staying)) return
   const left = unserved.map((waiting, number) => waiting - (orders[number]?.standing ?? 0))
   let listener = state.nextListener
@@ -79,8 +83,9 @@ export function orderAhead(step: Step, unserved: readonly number[]): void {
 }
 
 /**
- * For how many connections a standing order is, if `part` of what waits is the kid's, and `left` have no standing order yet.
- * For a quick kid that is half of its part, because idle kids accept as well, and the backlog is empty sooner than it seems.
+ * The size of a standing order, given the kid's `fairShare` of the backlog and the `uncovered`
+ * connections that have no standing order yet. A quick kid gets half its share, because idle kids
+ * accept too, so the backlog empties sooner than it seems.
  */
 function countFor(kid: Kid, part: number, left: number): number {
   const { isQuick, slots, takesAtMost, taken } = kid
@@ -88,7 +93,10 @@ function countFor(kid: Kid, part: number, left: number): number {
   return Math.min(part, left, most, takesAtMost - taken)
 }
 
-/** Requests that wait in a kid come before the backlog now and then, so such a kid gets a normal order when it is idle. */
+/**
+ * A kid with waiting requests gets no standing order, because those requests share its slots with
+ * the backlog.
+ */
 function takesMore({ takesStanding, hasDeclined, waiting }: Kid): boolean {
   return takesStanding && !hasDeclined && waiting === 0
 }

@@ -1,4 +1,7 @@
-/** Freezes the pool when the code on disk was rejected: running kids are all that is left of the good release. */
+/**
+ * Freezes the pool when the code on disk was rejected, because only the running kids still have the
+ * good release.
+ */
 
 import { isOnItsLast, replaceSoon } from '../kids/recycling.js'
 import type { State } from '../scoreboard.js'
@@ -8,26 +11,26 @@ import { canServe } from '../units/members.js'
 const never = Number.POSITIVE_INFINITY
 
 /**
- * Lifts the limits of the present kids, because a successor would load the rejected code. Nothing
- * has to restore them: the freeze ends with these kids, by a reload or by their deaths.
+ * Removes the recycling limits of the current kids, because a successor would load the rejected
+ * code. The limits need no restoring: the freeze ends when these kids are reloaded or die.
  */
 export function freeze({ state }: Step): void {
   state.pool.frozenBefore = state.numbers.nextKid
   for (const kid of state.kids.values()) {
     kid.oldAt = never
-    // A process for each connection is isolation, not recycling.
+    // `maxConnections: 1` is for isolation, not recycling, so it stays in force.
     if (state.settings.maxConnections === 1) continue
     kid.successorAt = never
     kid.takesAtMost = never
-    // It has no last connections any more, for which it would be ordered first.
+    // The kid is no longer near its limit, so it must lose its priority for orders.
     if (isOnItsLast(kid)) replaceSoon(kid, 'recycled')
   }
 }
 
-/** Whether the pool neither grows, shrinks nor recycles now. */
+/** Whether the pool is frozen: it does not grow, shrink or recycle. */
 export function isFrozen({ pool, generations, kids }: State): boolean {
   if (pool.frozenBefore === 0 || generations.reload !== undefined) return false
-  // Kids are in the order of their numbers.
+  // The map is sorted by kid number.
   for (const kid of kids.values()) {
     if (kid.number >= pool.frozenBefore) break
     if (kid.stage === 'up' && canServe(kid)) return true

@@ -1,31 +1,34 @@
-/** How fast kids start: some first ones alone, and those of a reload a few at a time, which saves memory. Asked before a spawn. */
+/**
+ * Throttles spawns: a generation's first kid may start alone, and a reload starts only a few kids
+ * at a time to save memory.
+ */
 
 import type { CoreSettings } from '../settings.js'
 import { census, type Step } from '../step.js'
 import { hasPlace, succeedsInPlace } from './places.js'
 import { needOf } from './pool.js'
 
-/** The part of the pool that a reload replaces at a time, unless `reloadStep` says how many kids that are. */
+/** The fraction of the pool that a reload replaces at a time, unless `reloadStep` is a number. */
 const usualPart = 1 / 4
 
-/** How many new kids a reload may have that are not up yet, if it replaces `kids`. */
+/** How many new kids may be starting at once in a reload that replaces `kids` kids. */
 export function mostAtOnce({ reloadStep }: CoreSettings, kids: number): number {
   if (reloadStep === 'all') return kids
   return Number.isFinite(reloadStep) ? reloadStep : Math.max(1, Math.floor(kids * usualPart))
 }
 
-/** After so many first kids that did not come up, one after another, a server that starts them alone gives up. */
+/** A server whose first kid starts alone gives up after this many consecutive failed starts. */
 const mostTries = 3
 
-/** Whether no further first kid is to be tried. Asked until one has been up. */
+/** Whether all start attempts are used up. Only relevant until the first kid is up. */
 export function hasTriedAll({ state }: Step): boolean {
   const { pool, settings, counters } = state
   return pool.firstKids === 0 || (settings.startsAlone && counters.deaths >= mostTries)
 }
 
 /**
- * Whether one more kid must wait: for the first of a generation, which may have to start alone; for others that a reload has
- * started; or for a place.
+ * Whether the next spawn must wait: for a generation's first kid that starts alone, for the kids
+ * that a reload is already starting, or for an old kid to exit.
  */
 export function mustWait(step: Step, unserved: number): boolean {
   const { generations, settings } = step.state
@@ -36,7 +39,10 @@ export function mustWait(step: Step, unserved: number): boolean {
   return reload !== undefined && pending >= reload.most && !lacksOne(step, unserved)
 }
 
-/** Whether the pool would lack a kid even if all old ones stayed: because some have died, or connections wait. */
+/**
+ * Whether the pool would need a kid even if all old kids stayed, because some died or connections
+ * wait.
+ */
 function lacksOne(step: Step, unserved: number): boolean {
   const { settings, pool } = step.state
   const { kept, staying, pending, idle } = census(step)

@@ -1,16 +1,19 @@
-/** With `reloadStep: 0` a kid has its place until its process has ended: an app may be able to run only once. Asked before a spawn. */
+/**
+ * `reloadStep: 0`: a successor starts only after the old kid has exited, for apps that cannot run
+ * twice.
+ */
 
 import type { CoreSettings } from '../settings.js'
 import { census, type Step } from '../step.js'
 import { isForking, isInUnit } from '../units/members.js'
 import { needOf } from './pool.js'
 
-/** Whether no successor may run beside the kid that it replaces. */
+/** Whether a successor must not run at the same time as the kid that it replaces. */
 export function succeedsInPlace({ reloadStep }: Pick<CoreSettings, 'reloadStep'>): boolean {
   return reloadStep === 0
 }
 
-/** Whether there may be one more process: because an old one has ended, or because the pool may grow. */
+/** Whether another process may start, because an old one has exited or the pool may grow. */
 export function hasPlace(step: Step, unserved: number): boolean {
   const { settings, pool, kids, generations } = step.state
   const { kept, staying, pending, idle } = census(step)
@@ -22,7 +25,7 @@ export function hasPlace(step: Step, unserved: number): boolean {
   const processes = {
     ...kept,
     staying: all.length,
-    // Each that leaves makes room for a new one.
+    // Each draining kid counts as the pending kid that will replace it.
     pending: pending + all.length - staying,
     idle,
     hasZero: all.some(({ index }) => index === 0),

@@ -1,58 +1,63 @@
-/** Decides how many kids there should be, from counts and time. Asked once a turn. */
+/** The pool sizing policy: decides from counts and time whether to add or remove a kid. */
 
 import type { CoreSettings } from '../settings.js'
 
-/** The options that limit the pool. `leastKids` is the size of a fixed pool, and 0 in an elastic one. */
+/**
+ * The options that bound the pool. `minKids` is the size of a fixed pool, and 0 for an elastic one.
+ */
 export type PoolLimits = Pick<
   CoreSettings,
   'leastKids' | 'minSpare' | 'maxSpare' | 'maxKids' | 'slots' | 'idleTimeout'
 >
 
-/** The kids that stay, without those that are to be replaced. They count in the size of the pool. */
+/** Counts of the pool members: kids that are not exiting or marked for replacement. */
 export interface KeptKids {
   staying: number
   /** Kids that are not up yet. */
   pending: number
   /** Kids with a free slot. */
   idle: number
-  /** Since when the kid has been idle that has been so longest; Infinity if there is none. */
+  /** Since when the longest-idle kid has been idle; Infinity if none is idle. */
   idleSince: number
-  /** Whether one of them has index 0. */
+  /** Whether a pool member has index 0. */
   hasZero: boolean
 }
 
-/** What is asked of the pool, beside its size. */
+/** The current demand for more kids. */
 export interface Demand {
   /** Waiting connections that no idle or ordered kid is expected to take. */
   readonly unserved: number
-  /** First kids of a start or a reload that have not been spawned yet. */
+  /** Initial kids of a start or reload that have not been spawned yet. */
   readonly first: number
 }
 
-/** The numbers of Apache: the largest burst, and the time after which the pool may shrink by one kid. */
+/**
+ * Apache's values: at most 32 spawns per interval, and the pool shrinks by at most one kid per
+ * interval.
+ */
 const largestBurst = 32
 const second = 1_000
-/** How long, in milliseconds, a span is in which the fewest idle kids are looked for. */
+/** The window over which the minimum number of idle kids is tracked. */
 const span = 10_000
 
 /**
- * The fewest idle kids of late. At any moment most kids of a busy server may be idle. If such a moment decided, kids would leave
- * and be started again all the time.
+ * The recent low-water mark of idle kids. Even on a busy server most kids may be idle for a moment;
+ * sizing on that moment would retire and respawn kids constantly.
  */
 export interface Lull extends ReturnType<typeof newLull> {}
 
-/** A pool that has just begun, and has no kid to spare yet. */
+/** Creates the low-water mark of a new pool, which has no spare kids yet. */
 export function newLull() {
   return {
-    /** When the present span ends. */
+    /** When the current window ends. */
     ends: Number.NEGATIVE_INFINITY,
-    /** The fewest in this span, and in the one before. */
+    /** The minimum in the current window, and in the previous one. */
     fewest: 0,
     before: 0,
   }
 }
 
-/** So many kids are idle now. */
+/** Records the current number of idle kids. */
 export function noteIdle(lull: Lull, idle: number, now: number): void {
   if (now >= lull.ends) {
     lull.before = lull.fewest
@@ -61,21 +66,24 @@ export function noteIdle(lull: Lull, idle: number, now: number): void {
   } else if (idle < lull.fewest) lull.fewest = idle
 }
 
-/** How fast the pool grows if it lacks spares: 1, 2, 4 ... 32 kids a second. Once it has enough, it starts from 1 again. */
+/**
+ * The spawn rate while the pool lacks spares: 1, 2, 4 ... 32 kids per second. Resets once it has
+ * enough.
+ */
 export interface PoolRhythm extends ReturnType<typeof newRhythm> {}
 
-/** A rhythm at rest. */
+/** Creates the spawn rate of a pool that is not growing. */
 export function newRhythm() {
   return {
-    /** When the present second ends. */
+    /** When the current interval ends. */
     ends: Number.NEGATIVE_INFINITY,
-    /** How many kids may be spawned in this second, and how many of them are left. */
+    /** How many kids may be spawned in this interval, and how many of those spawns remain. */
     burst: 0,
     left: 0,
   }
 }
 
-/** Begins a new second, in which the pool may also shrink by one. While it lacks spares, the burst doubles; otherwise it is 0. */
+/** Begins a sizing interval. The burst doubles while the pool lacks spares, and is 0 otherwise. */
 export function beginSecond(
   limits: PoolLimits,
   kept: KeptKids,
@@ -88,14 +96,14 @@ export function beginSecond(
   rhythm.ends = now + second
 }
 
-/** Whether there is always a kid with index 0, on which programs may rely. A pool on demand may have no kids at all. */
+/** Whether the pool guarantees a kid with index 0. An on-demand pool may have no kids at all. */
 export function keepsZero({ minSpare, leastKids }: PoolLimits): boolean {
   return minSpare > 0 || leastKids > 0
 }
 
 /**
- * What the pool needs: one more kid now, another look in the next second, or nothing. `most`: how many kids it may grow to, if
- * these are fewer than `maxKids`.
+ * What the pool needs: another kid now (`kid`), a recheck in the next interval (`look`), or
+ * nothing. `maxSize` lowers the limit below `maxKids`.
  */
 export function needOf(
   limits: PoolLimits,
@@ -108,17 +116,17 @@ export function needOf(
   const lacksZero = !hasZero && keepsZero(limits)
   if (staying < most) {
     if (staying < leastKids || first > 0 || lacksZero) return 'kid'
-    // A waiting connection is reason enough to spawn at once. Spares come at the pool's own pace.
+    // A waiting connection justifies an immediate spawn. Spares are limited by the spawn rate.
     if (unserved > pending * slots) return 'kid'
-    // Kids that are starting count as spares. Otherwise a burst would start a kid for each connection.
+    // Starting kids count as spares. Otherwise a burst would spawn one kid per connection.
     if (idle + pending < minSpare) return rhythm.left > 0 ? 'kid' : 'look'
   }
   return lacksZero || idle > maxSpare || staying > maxKids ? 'look' : 'nothing'
 }
 
 /**
- * Whether there is one kid too many. Asked once a second. `longestIdle`: for how many milliseconds a kid has been idle. It counts
- * in a pool without spares.
+ * Whether the pool has a kid too many. Checked once per second. `longestIdleMs` matters only in a
+ * pool without spares.
  */
 export function wantsFewer(
   limits: PoolLimits,

@@ -1,4 +1,7 @@
-/** The end of every turn: sizes the pool, and decides whether to spawn for waiting connections, shed them or let them wait. */
+/**
+ * The last part of every turn: resizes the pool, and decides whether waiting connections cause a
+ * spawn, are shed or keep waiting.
+ */
 
 import { addCanaryKid, needsCanaryKid, needsOldKid } from '../canary/canary.js'
 import { endReload, letOneGo } from '../kids/generations.js'
@@ -25,7 +28,10 @@ import { beginSecond, type KeptKids, keepsZero, needOf, noteIdle, wantsFewer } f
 
 const never = Number.POSITIVE_INFINITY
 
-/** Sizes the pool and handles overload. `unserved`: for each listener, how many waiting connections no order covers. */
+/**
+ * Sizes the pool and handles overload. `unserved` has, per listener, the waiting connections that
+ * no order covers.
+ */
 export function sizeAndShed(
   step: Step,
   depths: readonly number[],
@@ -33,23 +39,23 @@ export function sizeAndShed(
 ): void {
   const { settings, pool } = step.state
   const { idle, ordered, stretching, waiting: asked } = census(step)
-  // Requests that wait in their kids cannot be ordered. But another kid helps them.
+  // Requests waiting inside kids cannot be ordered elsewhere, but another kid still relieves them.
   let waiting = asked
   for (const left of unserved) waiting += left
   const queued = step.state.isNewestFirst ? queuedInKids(step.state) : 0
   if (queued > 0) {
-    // Kids have free slots and take orders, but requests wait for their event loops. The pool grows
-    // by one kid at a time, because each may use up the CPU that is left.
+    // Kids have free slots and take orders, but requests wait for their event loops. Grow by one
+    // kid at a time, because each may use up the remaining CPU.
     pool.excess = 0
     sizePool(step, depths, Number(mayGrowForQueues(step.state)))
     noteOverload(step, { full: true, hopeless: true })
     if (settings.shedAfter !== never) shed(step, depths, unserved, waiting)
     return
   }
-  // While a kid is idle or about to answer, it may soon take the rest.
+  // A kid that is idle or about to answer may soon take the remaining connections.
   const isPatient = idle + ordered + stretching > 0
   if (isPatient) waiting = 0
-  // Nobody waits for those, but the next kid may have a slot for them.
+  // Overcommitted connections are not waiting, but they show that the pool needs another kid.
   const excess = idle > 0 ? 0 : pool.excess
   pool.excess = 0
   const grows = sizePool(step, depths, waiting + excess)
@@ -63,7 +69,10 @@ export function sizeAndShed(
   if (hopeless > 0 || settings.shedAfter !== never) shed(step, depths, unserved, hopeless)
 }
 
-/** Turns connections away for which there is no hope, at most `hopeless`: all, or only those that have waited too long. */
+/**
+ * Sheds up to `overCapacity` connections: all with `overload: 'abrupt'`, else those older than
+ * shedAfter.
+ */
 function shed(
   step: Step,
   depths: readonly number[],
@@ -85,14 +94,15 @@ function shed(
 }
 
 /**
- * Spawns at most one kid a turn, because a spawn blocks the parent. Or lets one leave. Returns whether the pool may still
- * grow.
+ * Spawns or retires at most one kid per turn, because a spawn blocks the parent. Returns whether
+ * the pool can still grow.
  */
 function sizePool(step: Step, depths: readonly number[], unserved: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
   const { rhythm, lull } = pool
-  // Until one kid has been up, failed kids are not replaced. If all first kids fail, the next would too.
+  // Until one kid has been up, failed kids are not replaced: if all initial kids fail, so would the
+  // next.
   if (!pool.everUp && hasTriedAll(step)) {
     if (state.kids.size === 0) giveUp(step, depths)
     return false
@@ -105,17 +115,17 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   if (isNewSecond) beginSecond(settings, kept, rhythm, now)
   const most = pool.memory === undefined ? settings.maxKids : mostKids(settings, pool.memory)
   const demand = { unserved, first: pool.firstKids }
-  // Until a kid is up, nobody knows how many there will be.
+  // The memory-based limit is only a guess until a kid is up.
   const isComplete = kept.staying >= most && pool.memory?.ofKid !== 0
   if (pool.memory !== undefined && !pool.saidShort && isComplete) {
-    // Whether it would grow if there were more memory.
+    // Report the shortage only if the pool would grow without the memory limit.
     pool.saidShort = needOf(settings, kept, demand, rhythm) === 'kid'
     if (pool.saidShort) {
       effects.push({ type: 'memoryShort', kids: kept.staying, memory: pool.memory })
     }
   }
   if (pool.firstKids > 0 && isComplete) {
-    // The pool was made smaller meanwhile, or memory is short. A reload must not wait for kids that have no place in it.
+    // The pool was shrunk, or memory is short. A reload must not wait for kids that do not fit.
     pool.firstKids = 0
     endReload(step)
   }
@@ -137,7 +147,8 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   if (settings.minSpare === 0 && kept.idle > 0 && kept.staying > settings.leastKids) {
     wake(step, Math.max(rhythm.ends, kept.idleSince + settings.idleTimeout))
   }
-  // Report a full pool only together with an overload. For a moment, all kids may be blocked at any time.
+  // Report a full pool only during an overload, because all kids may be blocked briefly at any
+  // time.
   const isAnnounced = state.overload.announced !== undefined
   const isElastic = settings.leastKids < settings.maxKids
   if (kept.staying >= settings.maxKids && isAnnounced && isElastic && !pool.saidFull) {
@@ -148,24 +159,31 @@ function sizePool(step: Step, depths: readonly number[], unserved: number): bool
   return kept.staying < most
 }
 
-/** Whether nobody serves until the next kid is up, because the old one had to leave first. Clients wait, and that is no overload. */
+/**
+ * Whether an in-place replacement has left no kid serving. Clients wait, but that is not an
+ * overload.
+ */
 function awaitsSuccessor(step: Step): boolean {
   return succeedsInPlace(step.state.settings) && census(step).staying === 0
 }
 
-/** Lets an old kid go, so that its successor may start: one at a time, and the next when that successor is up. */
+/**
+ * Drains one old kid so that its successor can start. The next follows when that successor is up.
+ */
 function makePlace(step: Step): void {
   const { staying, kept } = census(step)
   if (step.state.kids.size === staying && kept.pending === 0) letOneGo(step)
 }
 
 /**
- * Whether there is memory for one more process now. During a reload the kids that leave still have theirs. If the next kid does not
- * fit beside them, it waits until they have ended. But one may always start if nobody else comes or goes, or if none is left.
+ * Whether there is memory for another process now. During a reload, draining kids still use theirs,
+ * so a kid that does not fit waits until they have exited. A spawn is always allowed if no kid is
+ * starting and either none is draining or the pool is empty.
  */
 function hasMemory(step: Step): boolean {
   const { kids, pool, generations, settings } = step.state
-  // The reload began because there was room for all. Old kids wait for the last new one, so nobody ends before.
+  // Memory for all new kids was checked up front. Old kids wait for the last new one, so none exits
+  // sooner.
   if (settings.reloadStep === 'all' && generations.reload !== undefined) return true
   if (moreKidsNow(pool.memory, kids.size) > 0) return true
   const { staying, pending, kept } = census(step)
@@ -173,8 +191,8 @@ function hasMemory(step: Step): boolean {
 }
 
 /**
- * Until when no kid may be spawned, because new ones have failed. If no kid is left to serve, one may try each second: the
- * next may be better, and nobody else is there.
+ * When the restart backoff ends. If no kid is left serving, the fault backoff is capped at one
+ * second, because the next kid may work and clients have no alternative.
  */
 function spawnsRestUntil(step: Step): number {
   const { budget, faults, lastSpawn } = step.state.pool
@@ -184,7 +202,9 @@ function spawnsRestUntil(step: Step): number {
     : Math.min(faults.restUntil, lastSpawn + firstRest)
 }
 
-/** Returns whether a kid was spawned: there may have to be some time between two. */
+/**
+ * Spawns a kid, unless the minimum spawn interval or memory prevents it. Returns whether it did.
+ */
 function spawn(step: Step, unserved: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
@@ -203,7 +223,7 @@ function spawn(step: Step, unserved: number): boolean {
   return true
 }
 
-/** Spawns the kid of a canary if it lacks one. It comes on top of the pool. */
+/** Spawns the canary's kid if it needs one. That kid does not count in the pool size. */
 function spawnCanary(step: Step): boolean {
   const { state, now, effects } = step
   const { canary } = state.generations
@@ -217,7 +237,7 @@ function spawnCanary(step: Step): boolean {
   return true
 }
 
-/** What the pool needs; `patience`: a kid, but a reload must not start it yet. */
+/** What the pool needs now. `patience` means that it needs a kid, but the spawn is throttled. */
 function needNow(step: Step, unserved: number): ReturnType<typeof needOf> | 'patience' {
   const { settings, pool } = step.state
   if (isForking(step.state)) {
@@ -232,7 +252,7 @@ function needNow(step: Step, unserved: number): ReturnType<typeof needOf> | 'pat
   return need === 'kid' && mustWait(step, unserved) ? 'patience' : need
 }
 
-/** Called once a second. Lets one kid leave if there is one too many, or if an outgoing kid is not needed. */
+/** Drains one kid if the pool is too large or a marked kid is not needed. Runs once per second. */
 function shrink(step: Step, kept: KeptKids): void {
   const { settings, pool } = step.state
   if (kept.pending === 0 && pool.firstKids === 0) {
@@ -251,16 +271,17 @@ function shrink(step: Step, kept: KeptKids): void {
       pool.lull.before--
     }
   } else if (!kept.hasZero && keepsZero(settings) && kept.staying >= settings.maxKids) {
-    // The pool was made smaller while the kid with index 0 was leaving. There is no place for a new one, so replace another
-    // kid.
+    // The pool was shrunk while the kid with index 0 was draining. There is no room for a new one,
+    // so replace another kid.
     const kid = coldest(step.state)
     if (kid !== undefined) replaceSoon(kid, 'index')
   }
 }
 
 /**
- * Finds the kid to retire: the one that holds least, and among those the one that has been idle longest. Never
- * the kid with index 0, if the pool keeps one, or one that is blocked, which would have to hurry.
+ * Picks the kid to retire: the least loaded, and among equals the one idle longest. Never picks a
+ * blocked kid, which would have to finish within the drain timeout, or index 0 if the pool
+ * guarantees it.
  */
 function coldest({ kids, settings }: State): Kid | undefined {
   const mayGo = (kid: Kid) => stays(kid) && kid.stage !== 'pending' && !isBlocked(kid)
@@ -270,7 +291,10 @@ function coldest({ kids, settings }: State): Kid | undefined {
     .sort((a, b) => compareLoad(a, b) || a.lastIdle - b.lastIdle)[0]
 }
 
-/** Adds or removes one kid, for TTIN and TTOU. In a fixed pool this changes the size, in an elastic one the maximum. */
+/**
+ * Adds or removes one kid (SIGTTIN, SIGTTOU). Changes the size of a fixed pool, or the maximum of
+ * an elastic one.
+ */
 export function resize({ state, effects }: Step, by: 1 | -1): void {
   const { canary } = state.generations
   state.settings = resized(state.settings, by)
