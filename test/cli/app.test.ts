@@ -1,4 +1,7 @@
-/** `preforkd server.js`: a program is served that listens by itself, or exports what listens; refusals have their own test. */
+/**
+ * `preforkd server.js` serves a program that listens by itself or exports an app. Errors are in
+ * refusals.test.ts.
+ */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,12 +11,12 @@ import { Client } from '../clients/tcp.js'
 import { shortDirectory } from '../harness/places.js'
 import { fixture, freePorts, Run } from '../harness/run.js'
 
-/** One of the programs answers without HTTP. */
+/** A raw request, because one of the programs does not speak HTTP. */
 const request = { send: 'GET / HTTP/1.0\r\n\r\n' }
 const listens =
   "require('node:http').createServer((q, s) => s.end('by itself')).listen(Number(process.env.PORT))"
 
-/** Programs by their names. Those that do not listen export what does. */
+/** Program sources by file name. Those that do not call listen export an app or a handler. */
 const programs: Readonly<Record<string, string>> = {
   'server.js': listens,
   'folder/index.js': listens,
@@ -24,12 +27,12 @@ const programs: Readonly<Record<string, string>> = {
   'tcp.cjs': "module.exports = (socket) => socket.end('exported')",
   'late.mjs':
     "import { createServer } from 'node:http'\nexport default () => {}\nsetTimeout(() => createServer((q, s) => s.end('by itself')).listen(Number(process.env.PORT)), 200)",
-  // It catches its error, so it has not failed.
+  // This program catches its error, so it does not count as failed.
   'caught.mjs':
     "import { createServer } from 'node:http'\nprocess.on('uncaughtException', () => createServer((q, s) => s.end('by itself')).listen(process.env.PORT))\nthrow 1",
 }
 
-test('a program has the places that it opens, its arguments and its processes', async (t) => {
+test('app: a program gets the addresses that it opens, its arguments and its child processes', async (t) => {
   const directory = shortDirectory(t)
   mkdirSync(join(directory, 'folder'))
   for (const [name, text] of Object.entries(programs)) writeFileSync(join(directory, name), text)
@@ -45,7 +48,7 @@ test('a program has the places that it opens, its arguments and its processes', 
     [[fixture('listening/asks-first.cjs')], local, /hello back$/],
     [[fixture('listening/localhost.js')], both, /served$/],
     [['--listen', port, fixture('listening/localhost.js')], both, /served$/],
-    // It is found as node finds it.
+    // The program is resolved the way node resolves it.
     [[at('server')], all, /by itself$/],
     [[at('folder')], all, /by itself$/],
     [[at('late.mjs')], all, /by itself$/],
@@ -68,13 +71,13 @@ test('a program has the places that it opens, its arguments and its processes', 
   }
 })
 
-test('a program that ignores SIGTERM, and one that is busy for ever, end within stopTimeout', async (t) => {
+test('app: a program that ignores SIGTERM or loops forever is stopped within stopTimeout', async (t) => {
   const port = `${await freePorts()}`
   for (const path of ['/', '/busy']) {
     const args = ['--kids', '1', '--stop-timeout', '500ms', fixture('listening/stubborn.cjs')]
     const run = new Run(t, args, { env: { PORT: port } })
     const { addresses } = await run.ready()
-    t.strictSame(addresses, [`127.0.0.1:${port}`], 'what it only tried is left out')
+    t.strictSame(addresses, [`127.0.0.1:${port}`], 'an address that it only probed is not listed')
     const answer = ask(run, path)
     if (path === '/') t.match((await answer).text, /served$/)
     else await run.logged(/^busy for ever$/)

@@ -1,4 +1,7 @@
-/** Configuration as people, Windows and platforms write it: the same as a clean one, or a sentence that names the cause. */
+/**
+ * Configuration as editors, Windows and platforms really write it either works like a clean one, or
+ * gets an error that names the cause.
+ */
 
 import { join } from 'node:path'
 import { test } from 'tap'
@@ -17,16 +20,16 @@ async function read(cwd: string, env: NodeJS.ProcessEnv = {}, argv: readonly str
 
 const clean = '{\n  "handler": "./h.js",\n  "kids": 3,\n  "overload": "abrupt"\n}\n'
 
-test('a file in JSON is read as people save it', async (t) => {
+test('JSON configuration: BOM, CRLF, UTF-16, comments and loose values are accepted', async (t) => {
   const forms: Record<string, Buffer> = {
     'with a byte order mark and CRLF': Buffer.from(`\ufeff${clean.replaceAll('\n', '\r\n')}`),
     'in UTF-16': Buffer.from(`\ufeff${clean}`, 'utf16le'),
-    'in UTF-16 the other way round': Buffer.from(`\ufeff${clean}`, 'utf16le').swap16(),
+    'in big-endian UTF-16': Buffer.from(`\ufeff${clean}`, 'utf16le').swap16(),
     'with comments and a trailing comma': Buffer.from(`// ours\n${clean.replace('"\n}', '", }')}`),
     'with a number as text and a word in capitals': Buffer.from(
       clean.replace('3', '"3"').replace('abrupt', 'ABRUPT'),
     ),
-    'with white space in values and null for what is not set': Buffer.from(
+    'with whitespace in values and null for an unset option': Buffer.from(
       clean.replace('abrupt"', 'abrupt ", "logFile": null'),
     ),
   }
@@ -36,26 +39,26 @@ test('a file in JSON is read as people save it', async (t) => {
   }
 })
 
-test('an error in JSON has its line', async (t) => {
+test('JSON configuration: a syntax error names its line', async (t) => {
   const cwd = t.testdir({ 'preforkd.config.json': '{\n  "kids": 3\n  "slots": 2\n}' })
   await t.rejects(read(cwd), /failed to load: SyntaxError: Comma expected on line 3$/)
 })
 
-test('further names count only if there is none of the usual ones', async (t) => {
+test('configuration file: a fallback name is used only if no default name exists', async (t) => {
   const commonJs = `module.exports = { handler: './h.js', kids: 2 }`
   t.match(await read(t.testdir({ 'preforkd.config.cjs': commonJs })), { options: { maxKids: 2 } })
   const both = { 'preforkd.config.json': clean, 'preforkd.config.cjs': commonJs }
   t.match(await read(t.testdir(both)), { options: { maxKids: 3 } })
 })
 
-test('white space around a value does not count', async (t) => {
+test('configuration: whitespace around a value is ignored', async (t) => {
   const cwd = t.testdir({})
   const env = { PREFORKD_HANDLER: './h.js\r', PREFORKD_LOG_FILE: ' ./l\r', PREFORKD_KIDS: '2 ' }
   const { options } = await read(cwd, env, ['--stop-timeout', '5s\r'])
   t.match(options, { logFile: join(cwd, 'l'), maxKids: 2, stopTimeout: 5_000 })
 })
 
-test('PORT counts if nothing else says where to listen, and if it is a port', async (t) => {
+test('PORT: sets the listen address if it is a valid port and no option sets one', async (t) => {
   const configuration = await readConfiguration(flagsOf([]), { PREFORKD_HANDLER: './h.js' }, '/')
   const at = (PORT: string, inherited: readonly string[] = []) =>
     heedPort(configuration, { PORT }, inherited)
@@ -71,7 +74,7 @@ test('PORT counts if nothing else says where to listen, and if it is a port', as
   t.equal(at(' '), configuration)
 })
 
-test('PORT does not count beside --listen, nor for one of several servers', async (t) => {
+test('PORT: is ignored with --listen, and for one of several servers', async (t) => {
   const files = { 'two.config.json': '[{"name": "a", "handler": "h"}, {"name": "b", "kid": "k"}]' }
   const config = ['--config', join(t.testdir(files), 'two.config.json')]
   for (const [args, listens] of [
@@ -85,7 +88,7 @@ test('PORT does not count beside --listen, nor for one of several servers', asyn
   }
 })
 
-test('a variable that nothing has replaced is named', async (t) => {
+test('--listen: an unexpanded $VARIABLE gets a specific error', async (t) => {
   const literal = ['--listen', '0.0.0.0:$PORT']
   await t.rejects(
     read(t.testdir({}), { PREFORKD_HANDLER: './h.js' }, literal),
@@ -93,7 +96,7 @@ test('a variable that nothing has replaced is named', async (t) => {
   )
 })
 
-test('a script for another language is no program', async (t) => {
+test('app: a script for another interpreter is rejected', async (t) => {
   const cwd = t.testdir({
     shell: '#!/bin/sh\nexec node x.js\n',
     python: '#!/usr/bin/env python3\n',

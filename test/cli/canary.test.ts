@@ -1,4 +1,4 @@
-/** `preforkd reload --canary`, and all that ends a canary. */
+/** `preforkd reload --canary`, and every way in which a canary ends. */
 
 import { type Test, test } from 'tap'
 import { ask } from '../clients/http.js'
@@ -7,7 +7,7 @@ import { until } from '../harness/processes.js'
 import { checkRefuses, freePorts, printed, Run } from '../harness/run.js'
 import { Site } from './releases.js'
 
-/** A release that answers with its name and its instance. Every `nth` request fails. */
+/** A release that responds with its name and instance number. Every `nth` request fails. */
 const release = (name: string, nth = 0) => ({
   'server.js': `let count = 0
     require('node:http').createServer((req, res) => {
@@ -35,7 +35,7 @@ async function start(t: Test, flags: readonly string[] = []) {
   return { site, run, control, canary, kids }
 }
 
-test('a canary is shown beside the old release, outlives its command, and is promoted', async (t) => {
+test('canary: is shown next to the old release, outlives its command, and can be promoted', async (t) => {
   const port = await freePorts(1)
   const { site, run, control, canary, kids } = await start(t, ['--status', `127.0.0.1:${port}`])
   const traffic = new Traffic(run, { keepAlive: true })
@@ -48,9 +48,15 @@ test('a canary is shown beside the old release, outlives its command, and is pro
   )
   command.signal('SIGINT')
   await command.ended
-  await until(async () => ((await site.status()).canary?.new.rssPerKid ?? 0) > 0, 'its memory')
-  await until(() => traffic.texts.includes('two/2'), 'a kept connection to reach the canary')
-  await until(() => traffic.texts.at(-1)?.startsWith('one') === true, 'and the old kids again')
+  await until(
+    async () => ((await site.status()).canary?.new.rssPerKid ?? 0) > 0,
+    "the canary's memory to be sampled",
+  )
+  await until(() => traffic.texts.includes('two/2'), 'a keep-alive connection to reach the canary')
+  await until(
+    () => traffic.texts.at(-1)?.startsWith('one') === true,
+    'traffic to reach the old kids again',
+  )
 
   const status = await site.ctl('status')
   t.match(status, /^canary +generation 2 has run for \d+s, \d+m left; .*two$/m)
@@ -74,7 +80,7 @@ test('a canary is shown beside the old release, outlives its command, and is pro
   await run.stop(t)
 })
 
-test('a canary with 5 % errors is ended early', async (t) => {
+test('canary: is aborted early at 5 % errors', async (t) => {
   const { run, canary, kids } = await start(t)
   const command = await canary('two', 20)
   const traffic = new Traffic(run)
@@ -86,7 +92,7 @@ test('a canary with 5 % errors is ended early', async (t) => {
   await run.stop(t)
 })
 
-test('the option canary applies to HUP, and the reload completes when its time is up', async (t) => {
+test('canary: the option applies to SIGHUP, and the reload completes when its time is up', async (t) => {
   const { site, run, kids } = await start(t, ['--canary', '500ms'])
   site.link('two', release('two'))
   run.signal('SIGHUP')
@@ -96,7 +102,7 @@ test('the option canary applies to HUP, and the reload completes when its time i
   await run.stop(t)
 })
 
-test('a rollback, a new reload and a stop each end a canary at once', async (t) => {
+test('canary: a rollback, a new reload and a stop each abort it immediately', async (t) => {
   const { site, run, canary, kids } = await start(t)
   const isEnded = async (command: Run, why: RegExp) => {
     t.equal(await command.end(t), 1)
@@ -119,7 +125,7 @@ test('a rollback, a new reload and a stop each end a canary at once', async (t) 
   await isEnded(five, /the server (is stopping|has stopped)/)
 })
 
-test('an upgrade ends a canary at once', async (t) => {
+test('canary: an upgrade aborts it immediately', async (t) => {
   const { site, run, canary } = await start(t, ['--upgrade', 'on'])
   const command = await canary('two')
   t.match(await site.ctl('upgrade'), /^the new parent is up/)
@@ -128,7 +134,7 @@ test('an upgrade ends a canary at once', async (t) => {
   await run.end(t)
 })
 
-test('a canary is refused where two releases cannot share the traffic', async (t) => {
+test('canary: is rejected if two releases cannot share the traffic', async (t) => {
   const { site, run, control } = await start(t, ['--reload-step', 'all'])
   for (const [flags, code, sentence] of [
     [['reload', '--canary', '1m'], 1, /canary is not possible: with reloadStep "all"/],

@@ -1,4 +1,7 @@
-/** The command from its first line to its exit code: readiness, serving, signals, and its own sudden death. */
+/**
+ * The CLI from start to exit: readiness, serving, signals, and what happens when the parent is
+ * killed.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, copyFileSync } from 'node:fs'
@@ -13,7 +16,7 @@ import { noOtherUser } from '../process/another-user.js'
 
 const handler = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
-test('a server is ready, serves, is not disturbed by what means nothing, and finishes what it has', async (t) => {
+test('CLI: gets ready, serves, ignores irrelevant signals, and finishes connections on SIGTERM', async (t) => {
   const run = await serve(t, [...handler('holds'), '--kids', '2', '--accept-timeout', '600ms'])
   const { addresses, kids, pid, msg } = await run.ready()
   t.match(addresses, [/^127\.0\.0\.1:[1-9]\d+$/])
@@ -30,14 +33,14 @@ test('a server is ready, serves, is not disturbed by what means nothing, and fin
   await signal(run.pid, 'SIGSTOP')
   const clients = [run.client(), run.client(), run.client()]
   for (const client of clients) await client.connected
-  // Longer than acceptTimeout by the clock of a process that does run.
+  // Stay stopped for longer than acceptTimeout.
   await pass(1_000)
   await signal(run.pid, 'SIGCONT')
   await Promise.race(clients.map(({ answered }) => answered))
   t.not(lookAt(run.pid)?.state, 'T')
-  t.strictSame(run.kids, first, 'no kid is blamed for a parent that was stopped')
+  t.strictSame(run.kids, first, 'no kid is killed because the parent was paused')
 
-  // One client still waits.
+  // One client is still in the backlog.
   run.signal('SIGTERM')
   for (const client of clients) client.say('still there')
   for (const client of clients) {
@@ -46,16 +49,16 @@ test('a server is ready, serves, is not disturbed by what means nothing, and fin
   }
   t.equal(await run.end(t), 0)
   t.equal((await run.client().outcome).result, 'refused')
-  t.strictSame(complaints(run.log), [], 'nothing is worse than information')
+  t.strictSame(complaints(run.log), [], 'the log has no warnings or errors')
   t.strictSame(run.lines(/debugger/i), [], 'no kid has a debugger')
   t.equal(run.stderr.trimEnd().split('\n').length, run.log.length, 'every line is JSON')
   t.equal(run.stdout, '')
 })
 
-/** For so long, in milliseconds, further TERMs are the first one. */
+/** A further SIGTERM within this time counts as the same one. */
 const sameTerm = 1_000
 
-test('INT, QUIT and a second TERM do not wait for clients, but a TERM that comes twice does', async (t) => {
+test('CLI: SIGINT, SIGQUIT and a later SIGTERM stop at once, but a duplicate SIGTERM does not', async (t) => {
   for (const [first, then] of [
     ['SIGINT'],
     ['SIGQUIT'],
@@ -79,27 +82,29 @@ test('INT, QUIT and a second TERM do not wait for clients, but a TERM that comes
   }
 })
 
-test('TERM hurries no stop that a kid has asked for', async (t) => {
+test('CLI: SIGTERM does not speed up a graceful stop that a kid requested', async (t) => {
   const run = await serve(t, [...handler('shuts-down'), '--kids', '2'])
   const held = run.client()
   await held.connected
   await run.client({ send: 'shut down' }).answered
   await run.logged(/^stops gracefully/)
   run.signal('SIGTERM')
-  // More than a quick stop takes.
+  // Longer than a quick stop would take.
   await pass(sameTerm)
   held.say('still there')
   t.equal((await held.outcome).text, 'asked\n')
   t.equal(await run.end(t), 0)
 })
 
-test('TERM while it starts leaves nothing', async (t) => {
+test('CLI: SIGTERM during startup leaves no process behind', async (t) => {
   const run = new Run(t, [...handler('setup-hangs'), '--kids', '2', '--listen', '127.0.0.1:0'])
   await until(() => run.kids.length === 2, 'kids to be spawned')
   await run.stop(t)
 })
 
-/** A copy of Node.js that may listen on port 80 whoever runs it; undefined if it cannot be made here. */
+/**
+ * Copies Node.js and gives the copy CAP_NET_BIND_SERVICE; undefined if that is not possible here.
+ */
 function privilegedNode(t: Test): string | undefined {
   const directory = shortDirectory(t)
   chmodSync(directory, 0o755)
@@ -118,23 +123,24 @@ async function kidsEndWithKilledParent(t: Test, cases: readonly Case[]): Promise
     await run.client().answered
     const begun = fairNow()
     await signal(run.pid, 'SIGKILL')
-    await until(() => !kids.some(isAlive), 'kids to end')
+    await until(() => !kids.some(isAlive), 'the kids to exit')
     const lasted = fairNow() - begun
     t.ok(lasted < 1_000, `${what}: ${lasted.toFixed()} ms`)
     t.equal(await run.end(t), 'SIGKILL')
   }
 }
 
-test('when the parent is killed its kids end, idle or in a busy loop', (t) =>
+test('CLI: when the parent is killed, idle and busy-looping kids exit', (t) =>
   kidsEndWithKilledParent(t, [
     ['idle', handler('says-its-pid')],
     ['busy', handler('loops-forever')],
   ]))
 
-test('when the parent is killed its kids end, also if the kernel has cleared PDEATHSIG', {
+test('CLI: when the parent is killed, kids exit even if the kernel has cleared PDEATHSIG', {
   skip: noOtherUser,
 }, async (t) => {
-  // The kernel clears it for a program with capabilities, and for one that has called these.
+  // The kernel clears PDEATHSIG for a program with capabilities, and for one that makes any of
+  // these calls.
   const becomes = fixture('listening/becomes-nobody.js')
   const calls = ['setuid', 'seteuid', 'setgid', 'setegid']
   const cases = calls.map((call): Case => [call, [becomes, call]])

@@ -1,4 +1,7 @@
-/** Configuration: which place wins, what a file may be, and the words of each refusal. */
+/**
+ * Configuration: the precedence of its sources, the accepted file formats, and the text of each
+ * error.
+ */
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -7,13 +10,13 @@ import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags, type ServerFlags } from '../../src/cli/flags.js'
 import { UsageError } from '../../src/errors.js'
 
-/** A server that is good whatever is added. */
+/** The minimal environment for a valid server. */
 const handler = { PREFORKD_HANDLER: '/h.js' }
 
 interface Place {
   argv?: readonly string[]
   env?: NodeJS.ProcessEnv
-  /** Files of the working directory. */
+  /** The files in the working directory. */
   files?: Record<string, string>
 }
 
@@ -24,7 +27,7 @@ async function configure(t: Test, { argv = [], env = {}, files = {} }: Place) {
   const said = (sentence: string) => sentence.replaceAll(cwd, 'CWD')
   try {
     const { given: options, origins, file } = await readConfiguration(flagsOf(argv), env, cwd)
-    // Of all options, only this one has another default for the command.
+    // `control` is the only option whose default differs for the CLI.
     if (origins.get('control') === 'default') {
       t.equal(options.control, 'on')
       delete options.control
@@ -36,7 +39,7 @@ async function configure(t: Test, { argv = [], env = {}, files = {} }: Place) {
   }
 }
 
-/** The options that were given, or the sentence of the refusal. */
+/** Returns the explicit options, or the error message. */
 async function read(
   t: Test,
   argv: readonly string[],
@@ -46,8 +49,8 @@ async function read(
   return refusal ?? options
 }
 
-test('every option has a flag, and its value arrives in the right type', async (t) => {
-  /** These arrive as they are typed. */
+test('configuration: every option has a flag, and its value is parsed to the right type', async (t) => {
+  /** These values are passed through unchanged. */
   const plain = {
     ...{ protocol: 'tcp', backlog: 10, startKids: 2, maxKids: 4, pick: 'fair', maxOrders: 1 },
     ...{ lateAfter: 'never', overload: 'graceful', shedAfter: '1s', acceptTimeout: '2s' },
@@ -81,7 +84,7 @@ test('every option has a flag, and its value arrives in the right type', async (
   })
 })
 
-test('flags win over variables, variables over WEB_CONCURRENCY', async (t) => {
+test('configuration: flags override variables, and variables override WEB_CONCURRENCY', async (t) => {
   const env = { PREFORKD_HANDLER: '/e.js', PREFORKD_SLOTS: '2', WEB_CONCURRENCY: '7' }
   t.strictSame(await read(t, [], env), { handler: '/e.js', slots: 2, kids: 7 })
   t.strictSame(await read(t, ['--slots', '3'], env), { handler: '/e.js', slots: 3, kids: 7 })
@@ -96,11 +99,15 @@ test('flags win over variables, variables over WEB_CONCURRENCY', async (t) => {
   t.strictSame(await more(['--listen', '1'], { PREFORKD_LISTEN: '80,81' }), { listen: ['1'] })
   t.strictSame(await more([], { PREFORKD_LATE_AFTER: '9ms' }), { lateAfter: '9ms' })
   t.strictSame(await more([], { PREFORKD_SLOTS: '', WEB_CONCURRENCY: '' }), {}, 'empty is unset')
-  t.strictSame(await more([], { SLOTS: '5', PREFORKD_OTHER: 'x' }), {}, 'others are not ours')
+  t.strictSame(
+    await more([], { SLOTS: '5', PREFORKD_OTHER: 'x' }),
+    {},
+    'unrelated variables are ignored',
+  )
   t.strictSame(await more([], { PREFORKD_KID: '3', PREFORKD_PROTOCOL: '1', LISTEN_FDS: '1' }), {})
 })
 
-test('variables win over the file, and the file over WEB_CONCURRENCY', async (t) => {
+test('configuration: variables override the file, and the file overrides WEB_CONCURRENCY', async (t) => {
   const files = {
     'preforkd.config.mjs': 'export default { handler: "/f.js", slots: 4, backlog: 9, kids: 2 }',
   }
@@ -119,20 +126,24 @@ test('variables win over the file, and the file over WEB_CONCURRENCY', async (t)
   t.equal(others?.get('kids'), 'environment')
 })
 
-/** An app over HTTP. */
+/** The configuration of an HTTP app. */
 const app = '{"handler": "h.js", "protocol": "http", "maxDetached": 5}'
 
-test('of options that exclude each other the one from the stronger place counts', async (t) => {
+test('configuration: of two exclusive options, the one from the higher-precedence source wins', async (t) => {
   t.strictSame(await read(t, ['--kid', 'k'], { PREFORKD_HANDLER: 'h.js' }), { kid: 'k' })
   for (const name of ['program', 'server']) {
     t.strictSame(await read(t, [`--${name}`, 'cat'], handler), { [name]: 'cat' })
     const places = { argv: [`--${name}`, 'cat'], files: { 'preforkd.config.json': app } }
-    t.strictSame((await configure(t, places)).options, { [name]: 'cat' }, 'with what is for it')
+    t.strictSame(
+      (await configure(t, places)).options,
+      { [name]: 'cat' },
+      'options that depend on the overridden one are dropped too',
+    )
   }
   t.equal(
     await read(t, ['--node-args=--no-warnings'], { PREFORKD_SERVER: 's' }),
     'nodeArgs and server cannot be combined: it applies only to kids that preforkd runs with Node.js',
-    'what serves gives way only to what serves instead',
+    'a serving option is overridden only by another serving option',
   )
   const pool = { ...handler, PREFORKD_START_KIDS: '1', PREFORKD_MAX_KIDS: '9' }
   t.strictSame(await read(t, ['--kids', '3'], pool), { handler: '/h.js', kids: 3 })
@@ -143,7 +154,7 @@ test('of options that exclude each other the one from the stronger place counts'
   t.equal(
     await read(t, [], { ...handler, PREFORKD_KIDS: '9', PREFORKD_MAX_KIDS: '3' }),
     'kids and maxKids cannot be combined: kids sets a fixed pool size, but maxKids is for an autoscaling pool',
-    'from one place they contradict each other',
+    'exclusive options from the same source are an error',
   )
   for (const name of ['KIDS', 'START_KIDS', 'MIN_SPARE', 'MAX_SPARE', 'MAX_KIDS']) {
     const env = { ...handler, [`PREFORKD_${name}`]: '2', WEB_CONCURRENCY: '7' }
@@ -151,10 +162,10 @@ test('of options that exclude each other the one from the stronger place counts'
   }
   const files = { 'preforkd.config.json': '{"kid": "k", "maxKids": 5, "minSpare": 0}' }
   const { options } = await configure(t, { argv: ['--kids', '3'], env: handler, files })
-  t.strictSame(options, { handler: '/h.js', kids: 3 }, 'the file gives way too')
+  t.strictSame(options, { handler: '/h.js', kids: 3 }, 'the file is overridden too')
 })
 
-test('a bad flag or variable is refused by the name its user gave it', async (t) => {
+test('configuration: an invalid flag or variable is reported under the name that the user typed', async (t) => {
   const aDuration = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
   for (const [argv, env, sentence] of [
     [['--slots', '0'], {}, '--slots must be a whole number from 1 to 10000, not 0'],
@@ -182,7 +193,7 @@ test('a bad flag or variable is refused by the name its user gave it', async (t)
   }
 })
 
-test('a file may be a module, an object, or a function that says it later', async (t) => {
+test('configuration file: may export an object, a promise or a function, or be JSON', async (t) => {
   for (const [name, text] of [
     ['preforkd.config.mjs', 'export default { handler: "/h.js", slots: 2 }'],
     ['preforkd.config.mjs', 'export default () => ({ handler: "/h.js", slots: 2 })'],
@@ -191,7 +202,7 @@ test('a file may be a module, an object, or a function that says it later', asyn
     ['preforkd.config.js', 'module.exports = { handler: "/h.js", slots: 2, maxAge: undefined }'],
     ['preforkd.config.json', '{"handler": "/h.js", "slots": 2}'],
   ] as const) {
-    // A module of a package without a type is CommonJS.
+    // In a package without "type", a .js file is CommonJS.
     const files = { [name]: text, 'package.json': '{}' }
     const { options, file, refusal } = await configure(t, { files })
     t.strictSame(options, { handler: '/h.js', slots: 2 }, refusal ?? text)
@@ -199,7 +210,7 @@ test('a file may be a module, an object, or a function that says it later', asyn
   }
 })
 
-test('a file is named by flag or variable, or left alone', async (t) => {
+test('configuration file: is selected by flag or variable, or disabled by --no-config', async (t) => {
   const files = {
     'a.mjs': 'export default { slots: 2 }',
     'b.json': '{"slots": 3}',
@@ -216,7 +227,7 @@ test('a file is named by flag or variable, or left alone', async (t) => {
   t.equal(await slots(['--no-config'], { PREFORKD_CONFIG: 'b.json' }), undefined)
 })
 
-test('paths in a file are meant as seen from the file', async (t) => {
+test('configuration file: relative paths are resolved against its directory', async (t) => {
   const cwd = t.testdir({
     etc: {
       'p.json': '{"handler": "../h.js", "chdir": ".", "logFile": "l", "pidFile": "/run/p"}',
@@ -235,7 +246,7 @@ test('paths in a file are meant as seen from the file', async (t) => {
   t.match(String(second.given.handler), /^file:\/\/.*\/h\.js$/)
 })
 
-test('code in a file may give hooks, a logger and an environment', async (t) => {
+test('configuration file: a module may set hooks, a logger and an environment', async (t) => {
   const files = {
     'preforkd.config.mjs': `
       const log = { child() {}, debug() {}, info() {}, warn() {}, error() {} }
@@ -245,10 +256,10 @@ test('code in a file may give hooks, a logger and an environment', async (t) => 
   t.match(options, { env: { A: '1' }, onReady: Function, onStop: Function })
   t.equal(origins?.get('onStop'), 'file')
   const { options: other } = await configure(t, { argv: ['--log-file', '/l'], files })
-  t.equal(other?.log, undefined, 'a flag that contradicts it is stronger')
+  t.equal(other?.log, undefined, 'a conflicting flag overrides it')
 })
 
-test('a file that is not to be used is refused by its name, in one sentence', async (t) => {
+test('configuration file: invalid contents get a one-sentence error that names the file', async (t) => {
   for (const [text, sentence] of [
     ['export const a = 1, b = 2', 'configuration file FILE has no default export; it exports a, b'],
     ['', 'configuration file FILE has no default export; it exports nothing'],
@@ -290,7 +301,7 @@ test('a file that is not to be used is refused by its name, in one sentence', as
   }
 })
 
-test('a file that is not there, no file, or one of two, is refused', async (t) => {
+test('configuration file: a missing file, a directory, two candidates and bad JSON are errors', async (t) => {
   const refusal = async (place: Place) => (await configure(t, { env: handler, ...place })).refusal
   t.equal(
     await refusal({ argv: ['--config', 'c.mjs'] }),
@@ -307,7 +318,7 @@ test('a file that is not there, no file, or one of two, is refused', async (t) =
   )
 })
 
-test('a file is read anew each time', async (t) => {
+test('configuration file: each load sees its current contents', async (t) => {
   const cwd = t.testdir({ 'package.json': '{}' })
   for (const [name, of] of [
     ['preforkd.config.mjs', (slots: number) => `export default { slots: ${slots} }`],

@@ -1,4 +1,7 @@
-/** `preforkd conform`: our own kid passes every case, what is printed of others, and what is refused. */
+/**
+ * `preforkd conform`: the built-in kid passes every case; the output for failing kids; usage
+ * errors.
+ */
 
 import { readFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
@@ -7,10 +10,10 @@ import { UsageError } from '../../src/errors.js'
 import { titles } from '../../src/tools/conform/run.js'
 import { fixture, Run } from '../harness/run.js'
 
-/** A busy machine is no fault of a kid's. */
+/** Generous timeouts, so that a busy machine does not fail the kid. */
 const patient = ['--accept-timeout', '10s', '--done-timeout', '20s', '--ready-timeout', '30s']
 
-/** The lines that it prints, and its exit code. */
+/** Runs `preforkd conform` and returns its output lines and exit code. */
 async function conform(t: Test, args: readonly string[]) {
   const run = new Run(t, ['conform', ...args], {
     env: { BAD_KIDS: Array.from({ length: 40 }, (_, i) => i + 1).join(',') },
@@ -20,7 +23,7 @@ async function conform(t: Test, args: readonly string[]) {
   return { code, lines: run.stdout.trimEnd().split('\n') }
 }
 
-t.test('our own kid passes', async (t) => {
+t.test('conform: the built-in kid passes every case', async (t) => {
   const handler = fixture('../../examples/echo/handler.js')
   const { code, lines } = await conform(t, ['--handler', handler, '--slots', '2', ...patient])
   t.match(lines[0], /^ok {3}the first line is idle SLOTS \(2 slots, after \d+ ms\)$/)
@@ -35,7 +38,7 @@ t.test('our own kid passes', async (t) => {
   t.equal(code, 0)
 })
 
-t.test('a kid that does not come up is tried no further, and what it wrote is shown', async (t) => {
+t.test('conform: stops after a kid fails to come up, and shows its output', async (t) => {
   const kid = `${process.execPath} ${fixture('kids/exits-on-boot.js')}`
   const { code, lines } = await conform(t, ['--kid', kid])
   t.strictSame(lines, [
@@ -46,7 +49,7 @@ t.test('a kid that does not come up is tried no further, and what it wrote is sh
   t.equal(code, 1)
 })
 
-/** What it says to these flags, without having started anything. */
+/** Returns the usage error for these flags, without starting a kid. */
 async function refusal(...argv: string[]): Promise<string> {
   try {
     const flags = parseFlags(['conform', ...argv])
@@ -58,7 +61,7 @@ async function refusal(...argv: string[]): Promise<string> {
   }
 }
 
-t.test('its flags are its own, and what cannot be is refused in a sentence', async (t) => {
+t.test('conform: has its own flags, and reports misuse in one sentence', async (t) => {
   const kid = ['--kid', 'true']
   t.equal(parseFlags(['conform', ...kid, '--send', 'x']).action, 'run')
   const help = parseFlags(['conform', '--help'])
@@ -94,7 +97,7 @@ t.test('its flags are its own, and what cannot be is refused in a sentence', asy
   }
 })
 
-t.test('its flags on the page about the protocol exist', async (t) => {
+t.test('conform: every flag in docs/protocol.md exists', async (t) => {
   const help = parseFlags(['conform', '--help'])
   const page = readFileSync(fixture('../../docs/protocol.md'), 'utf8')
   const known = help.action === 'print' ? help.text : ''

@@ -1,4 +1,7 @@
-/** `preforkd ctl stack`, `profile`, `heap` and `record`: what they write, and who else gets into a kid meanwhile. */
+/**
+ * `preforkd ctl stack`, `profile`, `heap` and `record`: their output, and who else can reach the
+ * kid's inspector meanwhile.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,7 +22,7 @@ import { written } from './steering.js'
 
 const hangs = ['--app', fixture('listening/hangs.js'), '--slots', '2']
 
-test('ctl shows where a kid is, what it computes and what it has in memory', async (t) => {
+test('ctl: stack, profile and heap inspect a kid', async (t) => {
   const path = socketPath(t)
   const patient = ['--hang-timeout', '5m', '--ready-timeout', '24s']
   const run = await serve(t, [...hangs, '--control', path, ...patient])
@@ -27,7 +30,7 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
   t.match(
     await written(control, 'stack 1'),
     /^not running JavaScript|\(node:/,
-    'it waits for clients',
+    'an idle kid has no app frames',
   )
   const profile = JSON.parse(await written(control, 'profile 1'))
   t.match(profile, { nodes: [{ callFrame: { functionName: '(root)' } }], samples: Array })
@@ -35,25 +38,31 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
   t.ok(heap.snapshot.node_count > 1_000)
   await t.rejects(written(control, 'stack 99'), { message: /^there is no kid 99/ })
 
-  await t.test('another user cannot attach', { skip: noOtherUser }, async (t) => {
-    await control.borrow('/kids/1/inspector?for=heap', async (address) => {
-      const { host, pathname } = new URL(address)
-      t.match(await written(control, 'kids'), / late /)
-      await t.rejects(written(control, 'stack 1'), { message: /kid 1 is already being inspected/ })
-      const program = `
+  await t.test(
+    'ctl heap: another user cannot attach to the open inspector',
+    { skip: noOtherUser },
+    async (t) => {
+      await control.borrow('/kids/1/inspector?for=heap', async (address) => {
+        const { host, pathname } = new URL(address)
+        t.match(await written(control, 'kids'), / late /)
+        await t.rejects(written(control, 'stack 1'), {
+          message: /kid 1 is already being inspected/,
+        })
+        const program = `
         const paths = ['/json/list', '/json', '/json/version']
         const answers = paths.map(async (path) => {
           const response = await fetch('http://${host}' + path)
           return response.status + await response.text()
         })
         console.log((await Promise.all(answers)).join())`
-      const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
-        ...{ uid: 65_534, gid: 65_534, cwd: '/', encoding: 'utf8' },
+        const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program], {
+          ...{ uid: 65_534, gid: 65_534, cwd: '/', encoding: 'utf8' },
+        })
+        t.match(stdout, /\d{3}/, 'the inspector responded')
+        t.notOk(stdout.includes(pathname.slice(1)), stdout)
       })
-      t.match(stdout, /\d{3}/, 'it was asked')
-      t.notOk(stdout.includes(pathname.slice(1)), stdout)
-    })
-  })
+    },
+  )
 
   const client = new Connection(run)
   void client.ask({ path: '/loop', timeout: 60_000 })
@@ -61,14 +70,14 @@ test('ctl shows where a kid is, what it computes and what it has in memory', asy
   await until(async () => {
     shown = await written(control, 'kids')
     return shown.includes('blocked')
-  }, 'the kid to hang')
+  }, 'the kid to be reported as blocked')
   t.match(shown, /^ +1 .* blocked for \d+s /m)
   t.match(await written(control, 'stack 1'), /^spin \(.*hangs\.js:\d+:\d+\)\n/)
-  t.notMatch(run.stderr, /debugger|inspector\b(?!\?)/i, 'the log has no word of the inspector')
+  t.notMatch(run.stderr, /debugger|inspector\b(?!\?)/i, 'the log does not mention the inspector')
   await client.leave()
 })
 
-test('ctl says why it cannot see where a kid is that hangs', async (t) => {
+test("ctl stack: explains why a blocked kid's inspector does not open", async (t) => {
   const handler = join(
     t.testdir({
       'loops.mjs': `import inspector from 'node:inspector'
@@ -101,7 +110,7 @@ export default (socket) => socket.once('data', () => {
   }
 })
 
-test('ctl records what requests cost, also in kids that start meanwhile', async (t) => {
+test('ctl record: records request costs, also in kids that start meanwhile', async (t) => {
   const path = socketPath(t)
   const run = await serve(t, [...hangs, '--control', path])
   const control = new Control(path, patience)
@@ -122,10 +131,10 @@ test('ctl records what requests cost, also in kids that start meanwhile', async 
   const { count } = recordedIn(file)
   t.ok(count > 0 && count <= sent, `${count} of ${sent}`)
   t.match(run.stderr, /steered: \/kids\/2\/inspector\?for=record/)
-  t.strictSame(await written(control, 'stack 2').then(Boolean), true, 'others may look again')
+  t.strictSame(await written(control, 'stack 2').then(Boolean), true, 'the inspector is free again')
 })
 
-test('ctl leaves the inspector of a kid when it is done, also if that has failed', async (t) => {
+test("ctl: disconnects from the kid's inspector afterwards, even after a failure", async (t) => {
   const inspector = new WebSocketServer({ host: '127.0.0.1', port: 0 })
   t.teardown(() => inspector.close())
   await once(inspector, 'listening')
@@ -133,5 +142,5 @@ test('ctl leaves the inspector of a kid when it is done, also if that has failed
   const control = { borrow: (_, act) => act(address) } as Control
   await inspect(control, '1', 'heap', async () => void t.equal(inspector.clients.size, 1))
   await t.rejects(inspect(control, '1', 'heap', () => Promise.reject(new Error('gone'))))
-  await until(() => inspector.clients.size === 0, 'it to leave')
+  await until(() => inspector.clients.size === 0, 'the client to disconnect')
 })

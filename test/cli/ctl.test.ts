@@ -1,4 +1,6 @@
-/** `preforkd ctl`, `list` and `top` with a server that runs, and with what is none. */
+/**
+ * `preforkd ctl`, `list` and `top`, against a running server and against sockets that are not one.
+ */
 
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -15,14 +17,14 @@ import { written } from './steering.js'
 
 const withoutKids = ['--kid', 'exit 3', '--min-spare', '0', '--listen', '127.0.0.1:0']
 
-/** What a command writes, or the exit code and the sentence with which it ends. */
+/** Returns a command's output, or its exit code and error message. */
 function ctl(control: Control, line: string, json = false): Promise<string> {
   return written(control, line, { json }).catch(
     ({ exitCode, message }) => `${exitCode}: ${message}`,
   )
 }
 
-test('ctl sees and steers a server, through a failed reload, an upgrade and a stop', async (t) => {
+test('ctl: shows and administers a server through a failed reload, an upgrade and a stop', async (t) => {
   const path = socketPath(t)
   const directory = t.testdir()
   const good = 'export default (socket, kid) => { kid.label("at work"); socket.resume() }'
@@ -70,7 +72,7 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
     await ctl(control, 'upgrade'),
     /^1: the new parent ended with exit code 3 before it was up/,
   )
-  t.ok([unix, path].every(existsSync), 'the sockets stay with the parent that goes on')
+  t.ok([unix, path].every(existsSync), 'the old parent keeps its sockets')
   t.match(await ctl(control, 'status'), /; the last reload failed at .*: reload failed: /)
   writeFileSync(handler, good)
   t.equal(await ctl(control, 'reload'), `reloaded ${named}`)
@@ -83,20 +85,20 @@ test('ctl sees and steers a server, through a failed reload, an upgrade and a st
   await client.drop()
   await until(() => !isAlive(run.pid), 'the old parent to end')
   await events.ended
-  t.ok(existsSync(path), 'the old parent has left the socket to the new one')
+  t.ok(existsSync(path), 'the old parent did not remove the socket')
   t.equal(await ctl(control, 'stop now'), `stopped (server c, pid ${heir.pid})\n`)
   await until(() => run.left().length === 0, 'the new parent to end')
   t.notOk(existsSync(path))
   t.match(await ctl(control, 'status'), /^3: no server is listening on the control socket /)
 })
 
-test('what is no server, or does not answer, is found out', async (t) => {
+test('ctl: detects a socket that is unresponsive or is not a control socket', async (t) => {
   const path = socketPath(t)
   const silent = createServer((socket) => socket.resume()).listen(path)
   await new Promise((resolve) => silent.once('listening', resolve))
   t.match(await ctl(new Control(path, 50), 'status'), /^3: .* did not respond within 0\.05 s$/)
   silent.removeAllListeners('connection')
-  // The client of before may come only now, and has gone.
+  // The previous client may be accepted only now, after it has disconnected.
   silent.on('connection', (socket) =>
     socket
       .on('error', () => {})
@@ -112,14 +114,15 @@ test('what is no server, or does not answer, is found out', async (t) => {
     /^(2: .* is not a socket|3: the server that created)/,
   )
   const why = await chooseServer({ pid: '0' }).catch(({ message }) => message)
-  // Servers of other tests are in the usual place, and one of them refuses to say how it is.
+  // Other tests' servers use the default directory too, and one of them refuses to report its
+  // status.
   t.match(why, /^(no server with pid 0|a different preforkd version was installed)/)
 })
 
-/** Servers and this process must agree on where an ordinary user's control sockets are. */
+/** The servers and this process must use the same control socket directory. */
 const env = { XDG_RUNTIME_DIR: process.env.XDG_RUNTIME_DIR }
 
-test('list finds the server of this user in the usual place, which a new one tidies up', async (t) => {
+test("list: finds this user's server in the default socket directory", async (t) => {
   const run = new Run(t, [...withoutKids, '--name', 'found'], { env })
   await run.ready()
   const list = JSON.parse(await printed(t, ['list', '--json'], { env }))
@@ -131,7 +134,7 @@ test('list finds the server of this user in the usual place, which a new one tid
   t.notOk((await findServers()).found.some(({ report }) => report.pid === run.pid))
 })
 
-test('a server that is slow is not taken for none, and another of its name not for the one that is meant', async (t) => {
+test('ctl: a slow server is reported as slow, and its namesake is not selected instead', async (t) => {
   const name = `slow-${process.pid}`
   const flags = [...withoutKids, '--name', name]
   const [slow, other] = [new Run(t, flags, { env }), new Run(t, flags, { env })]
@@ -143,14 +146,18 @@ test('a server that is slow is not taken for none, and another of its name not f
     /^the server with pid \d+ is running but not responding: /,
   )
   t.match(await why({ name }), `${slow.pid} (not responding)`)
-  t.match(await why({ name: `${name}0` }), /^no server with the name /, 'its title has its name')
+  t.match(
+    await why({ name: `${name}0` }),
+    /^no server with the name /,
+    'the process title rules out other names',
+  )
   slow.signal('SIGCONT')
   for (const run of [slow, other]) {
     await run.stop(t)
   }
 })
 
-/** Runs a command on a terminal, and gives it keys once it has shown something. */
+/** Runs a command on a terminal, and types each step's keys once its pattern is shown. */
 async function onTerminal(t: Test, args: string, steps: readonly [shown: RegExp, keys: string][]) {
   const line = `stty cols 100 rows 30; exec ${preforkd} ${args}`
   const user = new Terminal(t, line)
@@ -161,7 +168,7 @@ async function onTerminal(t: Test, args: string, steps: readonly [shown: RegExp,
   return { code: await within(user.ended, 'the end'), shown: user.shown }
 }
 
-test('on a terminal there are a prompt and a screen, which leaves no trace', {
+test('ctl and top: the prompt and the screen work on a terminal, and top restores it', {
   skip: noTerminal,
 }, async (t) => {
   const path = socketPath(t)
@@ -182,6 +189,6 @@ test('on a terminal there are a prompt and a screen, which leaves no trace', {
     [/this help/, 'q'],
   ])
   t.equal(top.code, 0)
-  t.ok(top.shown.endsWith('\x1b[?25h\x1b[?1049l'), 'the terminal is as before')
+  t.ok(top.shown.endsWith('\x1b[?25h\x1b[?1049l'), 'the terminal is restored')
   await run.stop(t)
 })

@@ -1,4 +1,6 @@
-/** Debuggers of kids: where they listen, and what becomes of them when kids are replaced; run with the other tests. */
+/**
+ * `inspectKids`: where the kids' debuggers listen, and what happens to them when kids are replaced.
+ */
 
 import { once } from 'node:events'
 import { createServer } from 'node:net'
@@ -11,7 +13,7 @@ import { listeningPorts } from '../process/kernel.js'
 const host = '127.0.0.1'
 const flags = ['--handler', fixture('handlers/says-its-index.js')]
 
-/** Attaches to the debugger, as a tool would. */
+/** Attaches to the debugger like DevTools would. */
 async function attach(port: number): Promise<Connection> {
   const [first] = await jsonOf<[{ webSocketDebuggerUrl: string }]>(port, '/json/list')
   const key = { 'Sec-WebSocket-Key': 'AAAAAAAAAAAAAAAAAAAAAA==', 'Sec-WebSocket-Version': '13' }
@@ -21,19 +23,19 @@ async function attach(port: number): Promise<Connection> {
   return connection
 }
 
-test('each kid has a debugger on a port of its own, which its successor gets', async (t) => {
+test('inspectKids: each kid has its own debugger port, which its successor takes over', async (t) => {
   const port = await freePorts(2)
   const taken = createServer((socket) => socket.destroy()).listen(port, host)
   await once(taken, 'listening')
   const debugging = [...flags, '--kids', '2', `--inspect-kids=${port}`]
   const it = await serve(t, debugging)
   const listens = (count: number) => it.logged(/^debugger listens on /, count)
-  /** Which kids have the debuggers. */
+  /** The pid of the kid that listens on each debugger port. */
   const debugged = () =>
     [port, port + 1].map((port) => it.kids.find((pid) => listeningPorts(pid).includes(port)))
   const allAre = () => t.strictSame(debugged().map(Number).sort(), it.kids.sort())
   await it.logged(new RegExp(`^debugger waits for ${host}:${port}, which is taken$`))
-  t.match(await it.ask(), /^(\d) \1 \d /, 'a kid serves without')
+  t.match(await it.ask(), /^(\d) \1 \d /, 'a kid serves while it waits for its port')
   taken.close()
   await listens(2)
   for (const at of [port, port + 1]) {
@@ -43,7 +45,7 @@ test('each kid has a debugger on a port of its own, which its successor gets', a
   allAre()
   const check = new Run(t, ['--listen', `${host}:0`, ...debugging, '--check'])
   t.equal(await check.end(t), 0)
-  t.match(check.stderr, /^memory .*\n$/, 'a check opens none')
+  t.match(check.stderr, /^memory .*\n$/, '--check opens no debugger')
 
   const old = it.kids
   it.signal('SIGHUP')
@@ -62,12 +64,12 @@ test('each kid has a debugger on a port of its own, which its successor gets', a
   const [watched = 0] = debugged()
   it.signal('SIGTERM')
   await it.logged(/^Waiting for the debugger to disconnect/)
-  t.ok(isAlive(watched), 'a kid that leaves waits for whoever is attached')
+  t.ok(isAlive(watched), 'a draining kid waits for the attached debugger')
   await tool.leave()
   t.equal(await it.end(t), 0)
 })
 
-test('what others can reach is warned of', async (t) => {
+test('inspectKids: a non-loopback address gets a warning', async (t) => {
   const port = await freePorts()
   const it = await serve(t, [...flags, `--inspect-kids=0.0.0.0:${port}`])
   await it.logged(/^debugger listens on 0\.0\.0\.0:/)

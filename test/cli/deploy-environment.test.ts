@@ -1,10 +1,10 @@
-/** Environment variables that a configuration file sets, as with dotenv, across reloads. */
+/** Environment variables that a configuration file sets (e.g. with dotenv), across reloads. */
 
 import { type Test, test } from 'tap'
 import { withServer } from '../harness/served.js'
 import { app, Site } from './releases.js'
 
-/** Like dotenv, it overwrites nothing. */
+/** Loads .env like dotenv, without overwriting existing variables. */
 const loadEnv = `
   for (const line of require('node:fs').readFileSync('.env', 'utf8').split('\\n')) {
     const [name, value] = line.split('=')
@@ -32,7 +32,7 @@ async function start(t: Test, [extension, text]: readonly [string, string]) {
 }
 
 for (const [loader, configuration] of Object.entries(configurations)) {
-  void test(`a reload delivers a changed .env that ${loader} loads`, async (t) => {
+  void test(`reload: picks up a changed .env that ${loader} loads`, async (t) => {
     const { site, run } = await start(t, configuration)
     t.match(await site.ctl('reload'), /^reloaded/)
     t.equal(await run.ask(), 'old,old,,own', 'no variable has disappeared')
@@ -44,7 +44,7 @@ for (const [loader, configuration] of Object.entries(configurations)) {
   })
 }
 
-test('a reload delivers a .env that was empty at the start', async (t) => {
+test('reload: picks up a .env that was empty at startup', async (t) => {
   const site = new Site(t)
   site.write('.', {
     '.env': '',
@@ -59,7 +59,7 @@ test('a reload delivers a .env that was empty at the start', async (t) => {
   await run.stop(t)
 })
 
-test('the variables of a failed reload do not reach kids of the old generation', async (t) => {
+test("reload: the variables of a failed reload do not reach the old generation's kids", async (t) => {
   const { site, run } = await start(t, configurations['an import'])
   site.write('.', { '.env': 'KIDS=1\nSECRET=new\nNEW=new\nNODE_OPTIONS=--no-such-flag' })
   t.match(await site.ctl('reload'), /^1: reload failed/)
@@ -67,7 +67,7 @@ test('the variables of a failed reload do not reach kids of the old generation',
   await run.stop(t)
 })
 
-test('variables stay, with a warning, if the file fails in a second process', async (t) => {
+test('reload: keeps the old variables and warns if the file fails in a child process', async (t) => {
   const onlyInParent = `if (process.ppid !== ${process.pid}) throw new Error('once')`
   const [, text] = configurations['an import']
   const { site, run } = await start(t, ['mjs', `${text}\n${onlyInParent}`])
@@ -78,7 +78,7 @@ test('variables stay, with a warning, if the file fails in a second process', as
 })
 
 withServer(
-  "a library user's changes to process.env reach the next kid",
+  'library: changes to process.env reach the next kid',
   { program: 'printf "$LATE_VARIABLE"', kids: 1 },
   async (t, served) => {
     t.teardown(() => void delete process.env.LATE_VARIABLE)

@@ -1,4 +1,7 @@
-/** A generation stays with its release: when the symlink moves, a reload fails, or code changes in place. */
+/**
+ * A generation stays pinned to its release when the symlink moves, a reload fails, or code changes
+ * in place.
+ */
 
 import { test } from 'tap'
 import { until } from '../harness/processes.js'
@@ -10,7 +13,7 @@ const broken = { 'server.js': 'this failed to load' }
 const oneKid = ['--kids', '1', 'current/server.js']
 const onDemand = ['--min-spare', '0', '--idle-timeout', '100ms', 'current/server.js']
 
-test('after a failed reload, replacement kids start from the old release', async (t) => {
+test('pinRelease: after a failed reload, replacement kids start from the old release', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(oneKid)
@@ -23,7 +26,7 @@ test('after a failed reload, replacement kids start from the old release', async
   await run.stop(t)
 })
 
-test('HUP logs why it refuses a release without the program', async (t) => {
+test('pinRelease: SIGHUP logs why it rejects a release that lacks the program', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = new Run(t, ['--control', site.path('control'), ...oneKid], { cwd: site.root })
@@ -35,7 +38,7 @@ test('HUP logs why it refuses a release without the program', async (t) => {
   await run.stop(t)
 })
 
-test('after a failed upgrade with reloadStep 0, the old release starts again', async (t) => {
+test('pinRelease: after a failed upgrade with reloadStep 0, the old release restarts', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(['--reload-step', '0', '--upgrade', 'on', ...oneKid])
@@ -46,7 +49,7 @@ test('after a failed upgrade with reloadStep 0, the old release starts again', a
   await run.stop(t)
 })
 
-test('a moved symlink is logged once, and followed when the release is deleted', async (t) => {
+test('pinRelease: a moved symlink is logged once, and followed when the release is deleted', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(oneKid)
@@ -61,7 +64,7 @@ test('a moved symlink is logged once, and followed when the release is deleted',
   await run.stop(t)
 })
 
-test('with pinRelease off, each new kid follows the symlink', async (t) => {
+test('pinRelease off: each new kid follows the symlink', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(['--pin-release', 'off', ...oneKid])
@@ -70,7 +73,7 @@ test('with pinRelease off, each new kid follows the symlink', async (t) => {
   await run.stop(t)
 })
 
-test('an empty on-demand pool follows the symlink, but not to a rejected release', async (t) => {
+test('pinRelease: an empty on-demand pool follows the symlink, but not to a rejected release', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(onDemand)
@@ -87,7 +90,7 @@ test('an empty on-demand pool follows the symlink, but not to a rejected release
   await run.stop(t)
 })
 
-test('in a linked directory, argv[1] is the path of the main module', async (t) => {
+test("pinRelease: in a symlinked directory, argv[1] is the main module's real path", async (t) => {
   const site = new Site(t)
   site.link('one', {
     'server.mjs': `import { createServer } from 'node:net'
@@ -100,7 +103,7 @@ test('in a linked directory, argv[1] is the path of the main module', async (t) 
   await run.stop(t)
 })
 
-test('after a failed deploy in place, the kids are kept until a reload succeeds', async (t) => {
+test('pinRelease: after a failed in-place deploy, the kids are kept until a reload succeeds', async (t) => {
   const site = new Site(t)
   site.write('shop', release('one'))
   const run = await site.start(['--kids', '1', '--max-connections', '3', 'shop/server.js'])

@@ -1,4 +1,4 @@
-/** Deploys by symlink, for every way to serve: three releases, of which the first is deleted. */
+/** Symlink deploys for every serving mode: three releases, of which the first gets deleted. */
 
 import { type Test, test } from 'tap'
 import { bodyOf } from '../clients/http.js'
@@ -116,7 +116,7 @@ async function deployThree(t: Test, { files, args, options, isHttp }: Way): Prom
   const ask = async () => (await (isHttp ? bodyOf(run) : run.ask())).trim()
   const reload = async () => {
     t.match(await site.ctl('reload'), /^reloaded/)
-    await until(() => run.kids.length === 1, 'the old kid to end')
+    await until(() => run.kids.length === 1, 'the old kid to exit')
   }
   site.link('two', files('two'))
   await site.ctl('kill 1')
@@ -134,7 +134,7 @@ for (const [name, way] of Object.entries(ways)) {
   void test(`deploy by symlink: ${name}`, (t) => deployThree(t, way))
 }
 
-test('deploy by symlink: one of several servers restarts in the present release', async (t) => {
+test('deploy by symlink: one of several servers restarts in the current release', async (t) => {
   const site = new Site(t)
   const files = (release: string) => ({
     ...program(release),

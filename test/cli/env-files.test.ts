@@ -1,4 +1,7 @@
-/** `--env-file`: its variables count for the server and its kids as those of the environment do, but after them. */
+/**
+ * `--env-file`: its variables apply to the server and its kids, with lower precedence than the
+ * environment.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,7 +15,9 @@ import { Run } from '../harness/run.js'
 
 const skip = parseEnv === undefined && 'this Node.js cannot read such files'
 
-test('files count in their order, and the environment before them', { skip }, async (t) => {
+test('--env-file: later files override earlier ones, and the environment overrides both', {
+  skip,
+}, async (t) => {
   const cwd = t.testdir({
     a: 'A=a\nB=a\nC="a # b"\nPORT=3001\nPREFORKD_SLOTS=7\nLISTEN_PID=1',
     b: 'B=b\nD=b',
@@ -38,7 +43,7 @@ test('files count in their order, and the environment before them', { skip }, as
   await t.rejects(read(['--env-file-if-exists=.']), { message: '--env-file . is a directory' })
 })
 
-test('a program and its kids have the variables, and after a reload the new ones', {
+test('--env-file: kids get the variables, and new values after a reload', {
   skip,
 }, async (t) => {
   const program = `module.exports = (req, res) => res.end(process.env.GREETING)`

@@ -1,4 +1,4 @@
-/** The command line: what it asks for, which flags there are, and what --help shows. */
+/** Command-line parsing: the selected action, the available flags, and the output of --help. */
 
 import { readFileSync } from 'node:fs'
 import t from 'tap'
@@ -7,7 +7,7 @@ import { commandFlags, parseFlags } from '../../src/cli/flags.js'
 import { UsageError } from '../../src/errors.js'
 import { defaultText, rowOf, textNames } from '../../src/options/registry.js'
 
-/** What is asked for, or the sentence of the refusal. */
+/** Returns the parsed flags, or the usage error's message. */
 function read(...argv: string[]): unknown {
   try {
     const flags = parseFlags(argv)
@@ -20,7 +20,7 @@ function read(...argv: string[]): unknown {
 
 const nothing = { action: 'serve', config: undefined, only: undefined, envFiles: [], texts: {} }
 
-t.test('options are read as text, and addresses as several', async (t) => {
+t.test('parseFlags: options are parsed as text, and --listen as a list', async (t) => {
   t.strictSame(read(), nothing)
   t.strictSame(read('--start-kids', '2', '--slots=8', '--listen', '1', '--listen', 'b=2'), {
     ...nothing,
@@ -28,7 +28,7 @@ t.test('options are read as text, and addresses as several', async (t) => {
   })
 })
 
-t.test('the flag that needs no value has one all the same', async (t) => {
+t.test('parseFlags: --inspect-kids without a value means on', async (t) => {
   t.strictSame(read('--inspect-kids'), { ...nothing, texts: { inspectKids: 'on' } })
   t.strictSame(read('--inspect-kids', '--kids', '2'), {
     ...nothing,
@@ -41,7 +41,7 @@ t.test('the flag that needs no value has one all the same', async (t) => {
   t.strictSame(read('--inspect-kids', '9300'), { ...nothing, texts: { inspectKids: '9300' } })
 })
 
-t.test('flags about the command are told apart from options', async (t) => {
+t.test("parseFlags: the CLI's own flags are separated from server options", async (t) => {
   t.strictSame(read('--config', 'c.mjs'), { ...nothing, config: 'c.mjs' })
   t.strictSame(read('--no-config'), { ...nothing, config: false })
   t.strictSame(read('--check'), { ...nothing, action: 'check' })
@@ -55,14 +55,14 @@ t.test('flags about the command are told apart from options', async (t) => {
   t.equal(read('--config'), '--config requires a value')
 })
 
-t.test('a flag and a variable are named after their option', async (t) => {
+t.test('flagName and variableName: derive their names from the option', async (t) => {
   t.equal(flagName('startKids'), '--start-kids')
   t.equal(variableName('startKids'), 'PREFORKD_START_KIDS')
-  t.equal(variableName('kid'), undefined, 'kids read that one themselves')
+  t.equal(variableName('kid'), undefined, 'PREFORKD_KID is reserved for kids')
   t.equal(variableName('protocol'), undefined)
 })
 
-t.test('what is no flag of ours is refused', async (t) => {
+t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) => {
   const notNodes = `: it is not an option of Node.js ${process.versions.node} either`
   for (const [argv, sentence] of [
     [['--slts', '1'], "unknown option '--slts', did you mean --slots?"],
@@ -80,14 +80,14 @@ t.test('what is no flag of ours is refused', async (t) => {
   }
 })
 
-t.test('--version is the version of the package', async (t) => {
+t.test("--version prints the package's version", async (t) => {
   const file = new URL('../../package.json', import.meta.url)
   const { version } = JSON.parse(readFileSync(file, 'utf8')) as { version: string }
   t.strictSame(read('--version'), { action: 'print', text: `${version}\n` })
 })
 
 t.test(
-  '--help shows every option with its meaning and default, and wins over bad values',
+  '--help lists every option with its description and default, even next to invalid values',
   async (t) => {
     const help = read('--slots', '0', '--help') as { action: string; text: string }
     t.equal(help.action, 'print')

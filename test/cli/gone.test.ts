@@ -1,10 +1,13 @@
-/** What a command needs and finds no more: each time it says so in one sentence, and a server goes on. */
+/**
+ * If a file or directory that the CLI needs was deleted, it reports that in one sentence and the
+ * server keeps running.
+ */
 
 import { rmSync } from 'node:fs'
 import { test } from 'tap'
 import { Deploy, Signalled, version } from '../process/deploy.js'
 
-test('a server whose configuration and directory have gone says so and goes on', async (t) => {
+test('reload and upgrade: a deleted configuration file is logged, and the server keeps running', async (t) => {
   const deploy = new Deploy(t)
   const place = new Deploy(t)
   const file = place.path('preforkd.config.json')
@@ -34,7 +37,7 @@ test('a server whose configuration and directory have gone says so and goes on',
   await server.end(t)
 })
 
-test('a server goes on without its directory, but has no heir there', async (t) => {
+test('deleted working directory: an upgrade fails, but the server keeps running and reloads', async (t) => {
   const deploy = new Deploy(t)
   const place = new Deploy(t)
   const server = await Signalled.ready(t, ['--handler', deploy.handler, '--kids', '1'], undefined, {

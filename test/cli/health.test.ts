@@ -1,4 +1,4 @@
-/** A server in trouble shows it: readiness, crashes, and kids that are stopped with SIGSTOP. */
+/** How a server reports trouble: readiness, crashes, and kids that are stopped with SIGSTOP. */
 
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -40,10 +40,14 @@ async function start(t: Test, ...flags: string[]) {
   }
 }
 
-test('a crash is shown with its error, which the status address hides', async (t) => {
+test('health: ctl shows a crash with its error, which the status address hides', async (t) => {
   const { run, control, request, admin } = await start(t)
   await written(control, 'reload')
-  t.match(await written(control, 'status'), /\ncrashes +none\n/, 'a reload is no crash')
+  t.match(
+    await written(control, 'status'),
+    /\ncrashes +none\n/,
+    'a reload does not count as a crash',
+  )
   await t.rejects(request('/crash'))
   await run.logged(/^Node\.js v/)
   t.match(await request(), /^200 /)
@@ -57,7 +61,7 @@ test('a crash is shown with its error, which the status address hides', async (t
   await run.stop(t)
 })
 
-test('a server whose kids cannot start is not ready, until one is up again', async (t) => {
+test('health: a server whose kids cannot start is not ready until one is up again', async (t) => {
   const { run, down, control, request, admin } = await start(t)
   writeFileSync(down, '')
   await t.rejects(request('/crash'))
@@ -71,7 +75,7 @@ test('a server whose kids cannot start is not ready, until one is up again', asy
   await run.stop(t)
 })
 
-test('a client is served although every kid is stopped with SIGSTOP', async (t) => {
+test('health: a client is served although every kid is stopped with SIGSTOP', async (t) => {
   const { run, request } = await start(t, '--kids', '2')
   await until(() => run.kids.length === 2, 'both kids')
   const stopped = run.kids

@@ -1,4 +1,7 @@
-/** A server without clients: `listen: 'off'`. Its program works on a queue, which is a directory here; run with the others. */
+/**
+ * A server without clients (`listen: 'off'`), whose program processes a job queue. The queue is a
+ * directory here.
+ */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
@@ -6,7 +9,7 @@ import { isAlive, until } from '../harness/processes.js'
 import { printed, Run } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
 
-/** A worker that must be alone. It finishes its job when it hears that it must end. */
+/** A job worker that must be the only instance. On SIGTERM it finishes its current job. */
 const worker = `import { appendFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as pass } from 'node:timers/promises'
 
@@ -33,7 +36,7 @@ void work()
 const noteRun = `import { appendFileSync } from 'node:fs'
 appendFileSync('done', 'ran\\n')`
 
-/** A directory with so many jobs, in which the worker runs. */
+/** Creates a queue directory with `count` jobs. */
 function withJobs(deploy: Deploy, count: number): readonly string[] {
   mkdirSync(deploy.path('queue'))
   const jobs = Array.from({ length: count }, (_, i) => `${1_000 + i}`)
@@ -46,7 +49,7 @@ function doneIn(deploy: Deploy): string[] {
   return existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n') : []
 }
 
-test('through reloads, recycling and an upgrade each job is done once, and none in two releases', async (t) => {
+test('listen off: each job is done exactly once across reloads, recycling and an upgrade', async (t) => {
   const deploy = new Deploy(t, worker)
   const jobs = withJobs(deploy, 100)
   const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
@@ -64,14 +67,14 @@ test('through reloads, recycling and an upgrade each job is done once, and none 
   await until(() => !isAlive(parent), 'the old parent to end')
   await until(() => doneIn(deploy).length >= jobs.length, 'all jobs to be done')
   t.same(doneIn(deploy), jobs)
-  t.same(run.lines(/EEXIST/), [], 'no worker has met another')
+  t.same(run.lines(/EEXIST/), [], 'no two workers ran at once')
   const heir = Number(/pid (\d+)/.exec(run.lines(/^ready/)[1] ?? '')?.[1])
   process.kill(heir, 'SIGTERM')
   await run.end(t)
   t.notOk(existsSync(deploy.path('lock')))
 })
 
-test('a check does not run the program', async (t) => {
+test('listen off: --check does not run the program', async (t) => {
   const deploy = new Deploy(t, worker)
   withJobs(deploy, 1)
   const check = ['--check', '--listen', 'off', deploy.handler]
@@ -83,7 +86,7 @@ for (const [when, work] of [
   ['after its work', 'setTimeout(() => {}, 1_500)'],
   ['because its broker is down', "connect('no-broker.sock').on('error', () => {})"],
 ]) {
-  test(`a worker whose event loop is empty ${when} exits and is replaced`, async (t) => {
+  test(`listen off: a worker whose event loop is empty ${when} exits and is replaced`, async (t) => {
     const deploy = new Deploy(t, `import { connect } from 'node:net'\n${noteRun}\n${work}`)
     const run = new Run(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
     await until(() => doneIn(deploy).length >= 2, 'the worker to run again')
@@ -92,7 +95,7 @@ for (const [when, work] of [
   })
 }
 
-test('a script that runs to its end when it is loaded runs once in each generation', async (t) => {
+test('listen off: a script that finishes while loading runs once per generation', async (t) => {
   const deploy = new Deploy(
     t,
     `await new Promise((resolve) => setTimeout(resolve, 200))\n${noteRun}`,

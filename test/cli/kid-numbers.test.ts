@@ -1,10 +1,10 @@
-/** The number of a kid is its id in the cluster of a program, so no two kids of a server have the same. */
+/** A kid's number is its cluster id in a program, so it must be unique within a server. */
 
 import { test } from 'tap'
 import { isAlive, until } from '../harness/processes.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
-test('the kids of a new parent are numbered after those of the old one', async (t) => {
+test("upgrade: the new parent's kids are numbered after the old parent's", async (t) => {
   const deploy = new Deploy(t)
   deploy.write('export default (socket, kid) => socket.end(String(kid.number))')
   const server = new Signalled(t, ['--handler', deploy.handler, '--kids', '1'])

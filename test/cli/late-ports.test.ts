@@ -1,4 +1,6 @@
-/** The ports of a program while its kids are replaced: opened late, dropped, moved, or closed at a crash. */
+/**
+ * A program's ports while its kids are replaced: opened late, dropped, moved, or closed in a crash.
+ */
 
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,13 +12,13 @@ import { until } from '../harness/processes.js'
 import { freePorts, printed, Run } from '../harness/run.js'
 import { Deploy } from '../process/deploy.js'
 
-/** The body of the answer over a new connection, or what became of it instead. */
+/** Sends a request on a new connection. Returns the response body, or the kind of failure. */
 async function says(where: Where, path = '/'): Promise<string> {
   const { failed, text } = await ask(where, path)
   return failed ?? text
 }
 
-/** A program whose `open(port, host)` starts a server that answers with the pid. */
+/** A program in which `open(port, host)` starts a server that responds with its pid. */
 const program = (body: string) => `import { createServer } from 'node:http'
 const open = (port, host = '127.0.0.1') =>
   createServer((request, response) => response.end(String(process.pid))).listen(port, host)
@@ -29,7 +31,7 @@ async function start(t: Test, body: string, ...flags: string[]) {
   return { deploy, run }
 }
 
-/** Asks until another process answers than `pid`. Returns all that was no answer. */
+/** Sends requests until a process other than `pid` responds. Returns all failures on the way. */
 async function failuresUntilReplaced(port: number, pid: string): Promise<string[]> {
   const failures: string[] = []
   await until(async () => {
@@ -42,7 +44,7 @@ async function failuresUntilReplaced(port: number, pid: string): Promise<string[
 }
 
 for (const how of ['by the program', 'by --listen', 'with reloadStep 0']) {
-  test(`a reload loses no client of a port that is opened late: ${how}`, async (t) => {
+  test(`app ports: a reload loses no client of a port that is opened late (${how})`, async (t) => {
     const port = await freePorts(2)
     const listen = [port, port + 1].flatMap((each) => ['--listen', `127.0.0.1:${each}`])
     const flags = { 'by --listen': listen, 'with reloadStep 0': ['--reload-step', '0'] }[how] ?? []
@@ -61,7 +63,7 @@ for (const how of ['by the program', 'by --listen', 'with reloadStep 0']) {
   })
 }
 
-test('clients wait for the successor of a program that closes its server and exits', async (t) => {
+test('app ports: clients wait for the successor of a program that closes its server and exits', async (t) => {
   const port = await freePorts(1)
   const body = `await new Promise((resolve) => setTimeout(resolve, 500))
   const server = open(${port})
@@ -71,7 +73,7 @@ test('clients wait for the successor of a program that closes its server and exi
   await run.stop(t)
 })
 
-test('a pool on demand opens the port of its program, and keeps it without kids', async (t) => {
+test("app ports: an on-demand pool opens the program's port and keeps it without kids", async (t) => {
   const port = await freePorts(1)
   const { run } = await start(t, `open(${port})`, '--min-spare', '0', '--idle-timeout', '100ms')
   await run.logged(/^kid 1 leaves: retire/)
@@ -80,14 +82,14 @@ test('a pool on demand opens the port of its program, and keeps it without kids'
   await run.stop(t)
 })
 
-test('a program that runs moves its server to another address on the same port', async (t) => {
+test('app ports: a running program can move its server to another address on the same port', async (t) => {
   const port = await freePorts(1)
   const body = `const server = open(${port}, '0.0.0.0')
   server.once('request', () => { server.close(); open(${port}) })`
   const { run } = await start(t, body, '--kids', '1')
   await says(port)
   const isNarrow = async () => (await says(`127.0.0.2:${port}`)) === 'refused'
-  await until(isNarrow, 'the wide address to be closed')
+  await until(isNarrow, 'the wildcard address to be closed')
   await until(async () => /^\d+$/.test(await says(port)), 'the new address to be open')
   t.same(run.lines(/requires a restart/), [])
   await run.stop(t)
@@ -95,7 +97,7 @@ test('a program that runs moves its server to another address on the same port',
 
 test('a reload says that another address on the same port requires a restart', async (t) => {
   const port = await freePorts(1)
-  // Each kid probes another address first, which is no reason to warn.
+  // Each kid probes another address first, which must not cause a warning.
   const probe = `await new Promise((resolve) => { const s = open(${port}, '127.0.0.2').on('listening', () => s.close(resolve)) })`
   const control = ['--control', join(shortDirectory(t), 'control')]
   const wide = `${probe}; open(${port}, '0.0.0.0')`
@@ -105,13 +107,13 @@ test('a reload says that another address on the same port requires a restart', a
   const [first, ...others] = (await printed(t, ['reload', ...control])).trimEnd().split('\n')
   const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: changing the address on the same port requires a restart`
   t.match(first, /^reloaded /)
-  t.same(others, [warning], 'the command says it')
+  t.same(others, [warning], 'the command prints the warning')
   await run.logged(/^reloaded: generation 2/)
-  t.same(run.lines(/requires a restart/), [warning], 'the log says it once')
+  t.same(run.lines(/requires a restart/), [warning], 'the warning is logged once')
   await run.stop(t)
 })
 
-test('after a reload, new code listens elsewhere: at another port, and at a path that it deletes first', async (t) => {
+test('app ports: reloaded code can listen on a new port, and on a socket path that it deletes first', async (t) => {
   const port = await freePorts(2)
   const cwd = shortDirectory(t)
   const path = join(cwd, 'app.sock')
@@ -135,9 +137,9 @@ test('after a reload, new code listens elsewhere: at another port, and at a path
   t.equal(await says(port + 1), `at ${port + 1}`)
   await until(async () => (await says(port)) === 'refused', 'the old port to be closed')
   const isThere = async () => (await says(path)) === `at ${port + 1}`
-  await until(isThere, 'the path to be there again')
+  await until(isThere, 'the socket path to be restored')
   rmSync(path, { force: true })
-  await until(isThere, 'it also if somebody else removes it')
+  await until(isThere, 'the socket path to be restored after an outside deletion')
   await run.stop(t)
   t.strictSame(readdirSync(cwd), ['server.js'])
 })

@@ -1,4 +1,6 @@
-/** A server in a control group that has little memory; only root may make one. Run by `npm run test:all`. */
+/**
+ * A server in a cgroup with little memory, which only root can create. Run by `npm run test:all`.
+ */
 
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
@@ -6,7 +8,7 @@ import { groupFolders } from '../../src/system/processes/control-groups.js'
 import { until } from '../harness/processes.js'
 import { fixture, Run } from '../harness/run.js'
 
-/** A group below our own with this limit in bytes; undefined if we may not make one. */
+/** Creates a child cgroup with this limit in bytes; undefined if that is not permitted. */
 function groupOf(limit: number): string | undefined {
   const [own] = groupFolders('memory')
   const group = `${own}/preforkd-test-${process.pid}`
@@ -20,7 +22,7 @@ function groupOf(limit: number): string | undefined {
       writeFileSync(`${group}/${name}`, `${limit}`, { flag: 'r+' })
       return group
     } catch {
-      // The other version of control groups has the other file.
+      // cgroup v1 and v2 use different files, so try the other one.
     }
   }
   rmdirSync(group)
@@ -30,7 +32,7 @@ function groupOf(limit: number): string | undefined {
 const group = groupOf(700e6)
 const skip = group === undefined && 'makes no control group: that takes root and a writable /sys'
 
-test('a pool without maxKids stays within its memory, also in reloads, and loses nobody', {
+test('memory: a pool without maxKids stays within its cgroup limit across reloads, and loses no client', {
   skip,
 }, async (t) => {
   const args = ['--handler', fixture('handlers/is-large.js'), '--listen', '127.0.0.1:0']
@@ -53,16 +55,16 @@ test('a pool without maxKids stays within its memory, also in reloads, and loses
   isOver = true
   await Promise.all(clients)
   t.same([...results.keys()], ['ok'])
-  t.equal(run.lines(/^memory allows/).length, 1, 'said once')
+  t.equal(run.lines(/^memory allows/).length, 1, 'the limit is logged once')
   t.same(run.lines(/ died/), [])
-  // While the server is there: a system may remove a group as soon as it is empty.
+  // Read this while the server runs, because the system may remove an empty cgroup.
   const files = ['memory.events', 'memory.oom_control'].map((name) => `${group}/${name}`)
   const events = readFileSync(files.find((file) => existsSync(file)) as string, 'utf8')
   t.match(events, /^oom_kill 0$/m)
   await run.stop(t)
 })
 
-test('the control group is removed', { skip }, async () => {
+test("memory: the test's cgroup is removed", { skip }, async () => {
   await until(() => {
     try {
       rmdirSync(`${group}`)

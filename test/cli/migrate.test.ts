@@ -1,4 +1,4 @@
-/** `preforkd migrate`: what it makes of a file of pm2 runs as it is. */
+/** `preforkd migrate`: the configuration that it generates from a pm2 file runs unchanged. */
 
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { bodyOf } from '../clients/http.js'
 import { shortDirectory } from '../harness/places.js'
 import { fixture, printed, Run, refused } from '../harness/run.js'
 
-test('the programs of pm2 run with the configuration that is made of its file', async (t) => {
+test("migrate: pm2's apps run with the generated configuration", async (t) => {
   const cwd = shortDirectory(t)
   cpSync(fixture('pm2'), cwd, { recursive: true })
   const made = await printed(t, ['migrate', 'ecosystem.config.cjs', '--env', 'production'], { cwd })

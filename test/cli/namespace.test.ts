@@ -1,17 +1,17 @@
-/** The command in a PID namespace: nothing outlives it, not even what escapes it elsewhere. */
+/** In a PID namespace no process outlives the server, not even one that would escape otherwise. */
 
 import { spawnSync } from 'node:child_process'
 import { test } from 'tap'
 import { isAlive, offspring, signal, until } from '../harness/processes.js'
 import { fixture, serve } from '../harness/run.js'
 
-/** As docs/security.md has it. */
+/** The unshare flags that docs/security.md recommends. */
 const inNamespace = ['--pid', '--fork', '--kill-child', '--mount-proc'] as const
 const skip = spawnSync('unshare', [...inNamespace, 'true']).status !== 0 && 'needs unshare, as root'
 
 for (const [title, how] of [
-  ['in a PID namespace, what a handler has left behind ends with the server', 'SIGTERM'],
-  ['and also if the parent is killed', 'SIGKILL'],
+  ["PID namespace: a handler's child process exits when the server stops", 'SIGTERM'],
+  ["PID namespace: a handler's child process exits when the parent is killed", 'SIGKILL'],
 ] as const) {
   test(title, {
     skip,
@@ -22,8 +22,8 @@ for (const [title, how] of [
     const [parent = 0] = outer.kids
     const [kid = 0] = offspring(parent)
     const [program = 0] = offspring(kid)
-    t.ok([parent, kid, program].every(isAlive), 'all are there')
+    t.ok([parent, kid, program].every(isAlive), 'all three processes are running')
     await signal(parent, how)
-    await until(() => ![parent, kid, program].some(isAlive), 'all to be gone')
+    await until(() => ![parent, kid, program].some(isAlive), 'all three processes to exit')
   })
 }

@@ -1,4 +1,4 @@
-/** Flags of Node.js that the parent was started with, and those of nodeArgs, as kids have them; run with the other tests. */
+/** Which Node.js flags kids get: those that the parent was started with, and those in nodeArgs. */
 
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,10 @@ export default function handle(socket) {
 }`
 const marks = (name: string) => `(globalThis.marks ??= []).push('${name}')\n`
 
-/** A directory of which another user may read all, with modules that leave marks and a handler that tells of them. */
+/**
+ * Creates a world-readable directory with preload modules that leave marks, and a handler that
+ * reports them.
+ */
 function place(t: Test): string {
   const cwd = shortDirectory(t)
   chmodSync(cwd, 0o755)
@@ -28,14 +31,14 @@ function place(t: Test): string {
   return cwd
 }
 
-test('a kid has the flags of the parent and its own, but none that would have all kids take one port', async (t) => {
+test("Node.js flags: a kid gets the parent's flags and nodeArgs, except debugger and test flags", async (t) => {
   const cwd = place(t)
   const write = (...nodeArgs: string[]) =>
     writeFileSync(join(cwd, 'c.json'), JSON.stringify({ handler: 'h.mjs', nodeArgs }))
   write('--stack-trace-limit=7', '--cpu-prof', '--cpu-prof-dir=p')
   const ofParent = ['--max-http-header-size=65536', '--import', './a.mjs', '-r', './b.cjs']
   const unfit = ['--inspect-port', '9230', '--inspect-publish-uid=http', '--test-only']
-  // Modules are found from where the parent was started.
+  // Preloaded modules are resolved from the parent's starting directory.
   const it = await serve(t, ['--config', 'c.json', '--chdir', '/usr'], {
     cwd,
     flags: [...ofParent, ...unfit],
@@ -51,12 +54,12 @@ test('a kid has the flags of the parent and its own, but none that would have al
   it.signal('SIGHUP')
   await it.logged(/^reloaded: /)
   const { execArgv } = JSON.parse(await it.ask())
-  t.strictSame(execArgv, [...inherited, '--stack-trace-limit=2'], 'new kids have the new ones')
+  t.strictSame(execArgv, [...inherited, '--stack-trace-limit=2'], 'new kids get the new flags')
   await it.stop(t)
   t.match(readdirSync(join(cwd, 'p')), [/\.cpuprofile$/])
 })
 
-test('flags reach whatever Node.js runs as a kid, and nothing else', async (t) => {
+test('Node.js flags: reach every kid that preforkd runs with Node.js, and nothing else', async (t) => {
   const cwd = place(t)
   const files = {
     'server.cjs':
@@ -83,11 +86,11 @@ test('flags reach whatever Node.js runs as a kid, and nothing else', async (t) =
   const kid = `${process.execPath} ${fixture('kids/behaves.js')}`
   const it = await serve(t, ['--kid', kid], { cwd, flags: ['--import=./a.mjs', '--no-warnings'] })
   const words = readFileSync(`/proc/${it.kids[0]}/cmdline`, 'utf8').split('\0').filter(Boolean)
-  t.equal(words.join(' '), kid, 'a kid in another language has only its own')
+  t.equal(words.join(' '), kid, 'a --kid command gets only its own arguments')
   await it.stop(t)
 })
 
-test('kids of another user have the flags too, and who may not read a module is told', {
+test('Node.js flags: kids of another user get them too, and an unreadable module is reported', {
   skip: noOtherUser,
 }, async (t) => {
   const cwd = place(t)

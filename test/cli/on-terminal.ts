@@ -1,23 +1,23 @@
-/** A terminal with a program on it: what it shows, and what a user types there. */
+/** Runs a command on a pseudo-terminal, captures its output, and types keys into it. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import type { Test } from 'tap'
 import { until } from '../harness/processes.js'
 import { command } from '../harness/started.js'
 
-/** The command, for a line of the shell. */
+/** The preforkd command, quoted for a shell. */
 export const preforkd = `'${process.execPath}' '${command}'`
 
-/** Its arguments are those of Linux. */
+/** The arguments are those of util-linux's script(1). */
 const program = ['script', '-qefc'] as const
 
-/** For `skip`. */
+/** The skip reason if script(1) is not usable. */
 export const noTerminal =
   spawnSync(program[0], [program[1], 'tty', '/dev/null']).status !== 0 && 'needs script'
 
 export class Terminal {
   readonly process: ChildProcess
-  /** Its exit code, once it has ended. */
+  /** Resolves with the exit code. */
   readonly ended: Promise<unknown>
   shown = ''
 
@@ -33,7 +33,7 @@ export class Terminal {
     t.teardown(() => this.hangUp())
   }
 
-  /** Settles once this is shown that was not there when something was typed last. */
+  /** Resolves once `pattern` has appeared since the last `type`. */
   sees(pattern: RegExp): Promise<void> {
     return until(() => pattern.test(this.shown), `${pattern} on the terminal`)
   }
@@ -43,7 +43,7 @@ export class Terminal {
     this.process.stdin?.write(keys)
   }
 
-  /** Nobody has its other end any more. */
+  /** Closes the terminal, like closing its window. */
   hangUp(): void {
     this.process.kill('SIGKILL')
   }

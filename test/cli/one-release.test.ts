@@ -1,4 +1,7 @@
-/** A page and its script must be of one release: clients load both while the server reloads with `--reload-step all`; run with the others. */
+/**
+ * A page and its scripts must come from one release. Clients load both while the server reloads
+ * with `--reload-step all`.
+ */
 
 import { test } from 'tap'
 import { bodyOf, Connection } from '../clients/http.js'
@@ -6,14 +9,17 @@ import { until, within } from '../harness/processes.js'
 import type { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
-/** An app that names its release in all that it serves. */
+/** An app that responds to every request with its release number. */
 const release = (number: number) =>
   `export default (req, res) => setTimeout(() => res.end('${number}'), 2)\n`
 
-/** A browser: it keeps two connections, and loads a page and then two scripts at once. */
+/**
+ * Simulates a browser with two keep-alive connections, which loads a page and then two scripts in
+ * parallel.
+ */
 function browser(run: Run) {
   const kept: Connection[] = []
-  /** What an answer says, or how it failed. */
+  /** Returns the response body, or the kind of failure. */
   const load = async (path: string, i: number) => {
     const connection = kept[i]?.isKept ? kept[i] : new Connection(run)
     kept[i] = connection
@@ -30,7 +36,7 @@ function browser(run: Run) {
   }
 }
 
-test('after a switch nobody gets anything of the old release, nor before it of the new', async (t) => {
+test('reloadStep all: clients get only the old release before the switch, and only the new one after', async (t) => {
   const deploy = new Deploy(t, release(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '3']
   const server = await Signalled.ready(t, [...args, '--reload-step', 'all'])
@@ -55,19 +61,19 @@ test('after a switch nobody gets anything of the old release, nor before it of t
     t.same([...new Set(later)], [`${number}`])
   }
   isOver = true
-  await within(Promise.all(browsers), 'the browsers to end')
+  await within(Promise.all(browsers), 'the browsers to finish')
   const mixed = seen.filter(({ said }) => new Set(said).size > 1)
-  // One for each client that was loading a page at the moment of the switch.
+  // A page may be mixed only if it was loading at the moment of a switch.
   t.ok(mixed.length <= 2 * browsers.length, `${mixed.length} of ${seen.length} pages are mixed`)
   t.same(
     mixed.flatMap(({ said }) => said).filter((said) => !/^\d$/.test(said)),
     [],
-    'none failed',
+    'no request failed',
   )
   await server.end(t)
 })
 
-test('if one kid does not start, all old ones go on', async (t) => {
+test('reloadStep all: if one new kid fails to start, all old kids keep serving', async (t) => {
   const deploy = new Deploy(t, release(1))
   const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '2']
   const server = await Signalled.ready(t, [...args, '--reload-step', 'all'])

@@ -1,4 +1,7 @@
-/** The command with a configuration file, a log file and a pid file, and what it does instead of serving. */
+/**
+ * The CLI with a configuration file, a log file and a pid file, and its --check and --print-config
+ * modes.
+ */
 
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,14 +12,20 @@ import { shortDirectory } from '../harness/places.js'
 import { offspring, signal, until } from '../harness/processes.js'
 import { printed, Run, type RunOptions, refused } from '../harness/run.js'
 
-/** Answers with a word, after a line of its own logger that claims to be from another server. */
+/**
+ * A handler that responds with `word`, after logging a line that claims to come from another
+ * server.
+ */
 const says = (word: string) => `export default (socket, kid) => {
   kid.log.info({ name: 'other', shoe: 43 }, 'said by the kid')
   console.error('said on standard error')
   socket.end('${word}')
 }\n`
 
-/** A place with a handler that says `one` and a configuration file with these options. */
+/**
+ * Creates a directory with a handler that responds `one` and a configuration file with these
+ * options.
+ */
 function place(t: Test, options: object = {}) {
   const cwd = shortDirectory(t)
   const at = (name: string) => join(cwd, name)
@@ -35,7 +44,7 @@ function titleOf(pid: number): string {
   return readFileSync(`/proc/${pid}/cmdline`, 'latin1').replace(/\0+$/, '')
 }
 
-test('a file in the working directory says what to serve; HUP reads it anew, and says what it does not change', async (t) => {
+test('CLI: serves from the configuration file, and SIGHUP rereads it and logs what it cannot change', async (t) => {
   const { at, run, configure } = place(t)
   writeFileSync(at('other.mjs'), says('two'))
   const it = run()
@@ -81,7 +90,7 @@ test('a file in the working directory says what to serve; HUP reads it anew, and
   t.ok(named.length > 0 && named.every(({ name, shoe }) => name === 'other' && shoe === 43))
 })
 
-test('a pid file and a socket survive a sudden death, keep a second server out, and outlive no server', async (t) => {
+test('CLI: the pid file blocks a second server, stale files are reused, and a stop removes them', async (t) => {
   const { at, run, cwd } = place(t, { pidFile: 'p.pid' })
   const [pidFile, socket] = [at('p.pid'), at('s')]
   const listen = ['--listen', '127.0.0.1:0', '--listen', `unix:${socket}`]
@@ -97,7 +106,7 @@ test('a pid file and a socket survive a sudden death, keep a second server out, 
   )
   await signal(first.pid, 'SIGKILL')
   t.equal(await first.end(t), 'SIGKILL')
-  t.ok([pidFile, socket].every(existsSync), 'the dead one has left its files')
+  t.ok([pidFile, socket].every(existsSync), 'the killed server left its files behind')
   const second = run(listen)
   await second.ready()
   t.equal(readFileSync(pidFile, 'utf8'), `${second.pid}\n`)
@@ -105,10 +114,14 @@ test('a pid file and a socket survive a sudden death, keep a second server out, 
   const files = readdirSync(cwd)
   t.strictSame(files.sort(), ['h.mjs', 'preforkd.config.json'])
   await refused(t, [...config, '--handler', at('nowhere.mjs')], 3, /does not exist$/)
-  t.strictSame(readdirSync(cwd).sort(), files, 'nor does one leave them that does not start')
+  t.strictSame(
+    readdirSync(cwd).sort(),
+    files,
+    'a server that fails to start leaves no files either',
+  )
 })
 
-test('the log goes to a file, with the name and the level in words; USR1 opens it anew', async (t) => {
+test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 reopens it", async (t) => {
   const { at, run, cwd } = place(t, { logFile: 'log', pidFile: 'p', logSeverity: 'on' })
   const logOf = (name: string) => {
     const lines = existsSync(at(name))
@@ -133,7 +146,7 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
   t.match(await logged(/^said by the kid/), said)
   t.match(await logged(/^said on standard error/), { level: 'warn', severity: 'WARNING' })
 
-  t.comment('--check loads all there is beside it, and leaves nothing')
+  t.comment('--check works next to the running server and leaves no files')
   const before = readdirSync(cwd)
   const check = run(['--check', '--listen', addresses[0]])
   t.equal(await check.end(t), 0)
@@ -159,9 +172,9 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
     'resized',
   )
   t.strictSame([...new Set([...logOf('log'), ...logOf('log.1')].map(({ pid }) => pid))], [it.pid])
-  t.equal(it.stderr, '', 'no debugger, and nothing else, speaks on standard error')
+  t.equal(it.stderr, '', 'nothing is written to stderr, not even by a debugger')
 
-  t.comment('a failed start is there too')
+  t.comment('a failed start is logged to the file too')
   writeFileSync(at('h.mjs'), `throw new Error('no socks')`)
   t.equal(await run(['--name', 'shop']).end(t), 3)
   t.match(await logged(/^no kid can start: .*no socks/), { level: 'error' })
@@ -170,7 +183,7 @@ test('the log goes to a file, with the name and the level in words; USR1 opens i
   t.match(await logged(/^pidFile .* cannot be used/), { level: 'error' })
 })
 
-test('hooks and variables in a configuration file are for the server, not for --check or --print-config', async (t) => {
+test('CLI: hooks run only for the server, and --print-config hides the values of variables', async (t) => {
   const { at, run, cwd } = place(t)
   const names = ['onReady', 'onSpawn', 'onIdle', 'onGone', 'onStop']
   const hooks = names.map((name) => `${name}: (told) => appendFileSync(file, '${name}\\n')`)
@@ -201,7 +214,7 @@ test('hooks and variables in a configuration file are for the server, not for --
   )
 })
 
-test('--print-config shows what is in force and where it comes from', async (t) => {
+test('--print-config shows the effective values and their sources', async (t) => {
   const { at, run, cwd } = place(t, { maxRss: '300MB', umask: '027', connectionTimeout: 90_000 })
   const it = run(['--print-config', '--slots', '3', '--overload-reply', 'no\\r\\n'], {
     env: { PREFORKD_OVERLOAD: 'abrupt' },
@@ -217,11 +230,11 @@ test('--print-config shows what is in force and where it comes from', async (t) 
     ...{ maxRss: '300MB file', umask: '027 file', connectionTimeout: '90s file' },
     ...{ slots: '3 flag', overloadReply: '"no\\r\\n" flag', overload: 'abrupt environment' },
   }
-  /** Where the manual has several defaults, the one of such a server. */
+  /** The defaults for this kind of server, where the manual lists several. */
   const chosen: Readonly<Record<string, string>> = {
     ...{ trustedProxies: '["loopback"]', skipGone: 'off', messages: 'off', control: 'on' },
   }
-  // Those of requests are off in plain connections.
+  // Request timeouts are off for plain connections.
   const isOff = /^((firstByte|headers|request|send|keepAlive)Timeout|drainGrace)$/
   t.strictSame(
     lines.map((line) => line.replaceAll(/ +/g, ' ')),
@@ -231,7 +244,7 @@ test('--print-config shows what is in force and where it comes from', async (t) 
     }),
   )
   const columns = it.stdout.trimEnd().split('\n').slice(1)
-  t.equal(new Set(columns.map((line) => line.search(/\S+$/))).size, 1, 'they are straight')
+  t.equal(new Set(columns.map((line) => line.search(/\S+$/))).size, 1, 'the columns are aligned')
   const args = ['--print-config', '--no-config', '--kid', 'k', '--min-spare', '0']
   const other = (await printed(t, args, { cwd: at('.') })).replaceAll(/ +/g, ' ')
   t.match(other, /^# no configuration file was read\nhandler none default\n/)
@@ -239,10 +252,10 @@ test('--print-config shows what is in force and where it comes from', async (t) 
   t.match(other, '\nstartKids 0 default\nminSpare 0 flag\nmaxSpare 4 default\n')
 })
 
-test('--check warns if V8 may let the heaps of kids outgrow the memory', async (t) => {
+test("--check warns if V8 may let the kids' heaps outgrow the memory", async (t) => {
   const { run } = place(t)
   const heaps = /^the heaps of 900 kids may each grow to \d+ MB, but total memory is \d+ MB: /m
-  // No machine has less for so many.
+  // No machine has enough memory for so many kids.
   const larger = ['--node-args', '--max-old-space-size=999']
   for (const [flags, warning] of [
     [[], heaps],

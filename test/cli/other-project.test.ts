@@ -1,4 +1,4 @@
-/** Commands that are typed in one project do not change the server of another. */
+/** A command typed in one project does not change another project's server. */
 
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,10 +6,10 @@ import { test } from 'tap'
 import { shortDirectory } from '../harness/places.js'
 import { printed, Run, serve } from '../harness/run.js'
 
-test("the only server is refused in another project's directory, unless it is named", async (t) => {
+test("ctl: refuses to change the only server from another project's directory, unless it is named", async (t) => {
   const root = shortDirectory(t)
   chmodSync(root, 0o777)
-  // Root would see the servers of other tests, too.
+  // Root would see other tests' servers too.
   const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}
   const inProject = (path: string) => {
     const cwd = join(root, path)

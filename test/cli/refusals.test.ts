@@ -1,4 +1,7 @@
-/** What the command does not start with: one plain sentence on standard error, the right exit code, and nothing left. */
+/**
+ * Startup errors of the CLI: one plain sentence on stderr, the right exit code, and nothing left
+ * behind.
+ */
 
 import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -8,7 +11,7 @@ import { shortDirectory } from '../harness/places.js'
 import { checkRefuses, fixture, Run, refused, serve } from '../harness/run.js'
 import { noOtherUser } from '../process/another-user.js'
 
-/** What a user may have written, by the names of the files. */
+/** Mistakes that a user might make, by file name. */
 const files: Readonly<Record<string, string>> = {
   'good.mjs': 'export default () => {}',
   'syntax.mjs': 'export default function (\n',
@@ -34,7 +37,7 @@ const files: Readonly<Record<string, string>> = {
   'form/m.ts': 'export default (socket: object) => {}',
 }
 
-/** A directory with these files, whose name a shell would have in quotes. */
+/** Creates a directory with these files. Its name has spaces and a non-ASCII letter. */
 function place(t: Test): string {
   const path = join(shortDirectory(t), 'a \u0142 b')
   for (const [name, text] of Object.entries(files)) {
@@ -47,7 +50,7 @@ function place(t: Test): string {
   return path
 }
 
-/** Sentences by what is typed. `./` is the directory. */
+/** The expected error for each command line. `./` stands for the test directory. */
 type Sentences = Readonly<Record<string, string | RegExp>>
 
 const usage: Sentences = {
@@ -108,9 +111,9 @@ const programs: Sentences = {
   './unbuilt': /unbuilt cannot be run: .*\/dist\/server\.js/,
 }
 
-test('--check refuses what cannot be served, in the words and with the exit code of a start', async (t) => {
+test('--check rejects what cannot be served, with the same message and exit code as a start', async (t) => {
   const at = `${place(t)}/`
-  // Later ones read it.
+  // Newer Node.js versions run TypeScript.
   const noTypes = !('typescript' in process.features)
   const typed = { './form/m.ts': /cannot run TypeScript: use 22\.18 or later, or install tsx/ }
   const isThere = (text: string) => text.replaceAll(/(?<![.\w])\.\/(?!not-there)/g, at)
@@ -122,16 +125,16 @@ test('--check refuses what cannot be served, in the words and with the exit code
   }
   await refuses(2, usage)
   await refuses(3, { ...handlers, ...(noTypes ? typed : {}) }, ['--handler'])
-  // Without --listen, a program is first asked for its places.
+  // Without --listen, the program is first run to discover its addresses.
   await refuses(3, { ...noPrograms, ...mistake, ...programs })
   await refuses(3, { ...noPrograms, ...mistake }, ['--listen', '127.0.0.1:0'])
   await refuses(4, { './away.cjs': /^cannot listen on 192\.0\.2\.1:8000: this machine has no / })
 })
 
-/** Other tests may have the default port just now. */
+/** Other tests may be using the default port. */
 const anyPort = ['--listen', '127.0.0.1:0']
 
-test('a command that is refused says one line', async (t) => {
+test('CLI: a failed start prints one line', async (t) => {
   const at = place(t)
   const good = ['--handler', join(at, 'good.mjs')]
   const usage = await refused(t, [...good, '--slots', '0'], 2, /^--slots must be /)
@@ -144,9 +147,7 @@ test('a command that is refused says one line', async (t) => {
     /^no kid can start: .*\/nowhere\/kid/,
   )
 
-  t.comment(
-    'if a handler is not a module, no kid starts; nor does one without all its listeners, and no file is left',
-  )
+  t.comment('a broken handler or a failed listener aborts the start and leaves no files')
   const before = readdirSync(at)
   const broken = ['--handler', join(at, 'syntax.mjs'), '--listen', `unix:${at}/s`]
   await refused(t, broken, 3, /failed to load: SyntaxError: /)
@@ -158,10 +159,10 @@ test('a command that is refused says one line', async (t) => {
     ['form/m.js', /\n +at /],
   ] as const) {
     const { stderr } = await refused(t, [join(at, name)], 3, /^no kid can start: /)
-    t.notMatch(stderr, traces, 'nobody needs the insides of Node.js')
+    t.notMatch(stderr, traces, 'no stack trace of Node.js internals is shown')
   }
 
-  t.comment('a port that another preforkd has')
+  t.comment('a port that another preforkd holds')
   const run = await serve(t, good)
   const [taken = ''] = (await run.ready()).addresses
   const its = `: another preforkd already listens there, pid ${run.pid}; run \`preforkd stop\``
@@ -169,13 +170,13 @@ test('a command that is refused says one line', async (t) => {
   await run.stop(t)
 })
 
-test('a handler whose setup never finishes lets no kid start', async (t) => {
+test("CLI: the start fails if a handler's setup never finishes", async (t) => {
   const args = ['--handler', fixture('handlers/setup-hangs.js'), '--ready-timeout', '700ms']
   const late = /: kid \d did not start within readyTimeout \(700 ms\); its setup may never finish$/
   await refused(t, [...args, ...anyPort, '--kids', '2'], 3, late)
 })
 
-test('if the working directory has gone, the command says so', async (t) => {
+test('CLI: a deleted working directory is reported', async (t) => {
   const cwd = join(shortDirectory(t), 'gone')
   mkdirSync(cwd)
   const flags = ['-c', 'rmdir "$1" && shift && exec "$@"', 'sh', cwd, process.execPath]
@@ -184,7 +185,9 @@ test('if the working directory has gone, the command says so', async (t) => {
   t.equal(run.stderr, 'preforkd: the working directory no longer exists; change to one that does\n')
 })
 
-test('what another user may not do is refused', { skip: noOtherUser }, async (t) => {
+test('CLI: permission errors of an unprivileged user are reported', {
+  skip: noOtherUser,
+}, async (t) => {
   const directory = shortDirectory(t)
   const secret = join(directory, 'secret.mjs')
   writeFileSync(secret, files['good.mjs'] as string)

@@ -1,4 +1,4 @@
-/** Releases in directories of their own and a symlink `current`, as Capistrano deploys them. */
+/** A test site with one directory per release and a `current` symlink, in Capistrano's layout. */
 
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,7 +12,7 @@ import { written } from './steering.js'
 
 export type Files = Readonly<Record<string, string>>
 
-/** A program that answers each connection with the value of an expression. */
+/** The source of a program that responds to each connection with the value of `expression`. */
 export const app = (expression: string): string =>
   `require('node:net').createServer((socket) => socket.end(String(${expression}))).listen(0)`
 
@@ -42,7 +42,7 @@ export class Site {
     }
   }
 
-  /** Writes a release, and switches the symlink to it. */
+  /** Writes a release and switches the symlink to it. */
   link(release: string, files: Files = {}): void {
     this.write(release, files)
     symlinkSync(release, this.path('next'))
@@ -53,7 +53,7 @@ export class Site {
     rmSync(this.path(release), { recursive: true })
   }
 
-  /** What a shell passes on after `cd current`. */
+  /** The cwd and PWD that a shell passes on after `cd current`. */
   get inside(): RunOptions {
     return { cwd: this.current, env: { PWD: this.current } }
   }
@@ -65,7 +65,7 @@ export class Site {
     return run
   }
 
-  /** What a command of ctl prints, or its exit code and error. */
+  /** Runs a ctl command. Returns its output, or its exit code and error message. */
   ctl(line: string): Promise<string> {
     return written(this.#control, line).catch(({ exitCode, message }) => `${exitCode}: ${message}`)
   }
@@ -74,7 +74,7 @@ export class Site {
     return this.#control.get('/status')
   }
 
-  /** Kills every kid, and returns what a replacement answers. */
+  /** Kills every kid and returns a replacement kid's response. */
   async askReplacement(run: Run): Promise<string> {
     const kids = (await this.status()).kids.map(({ number }) => number)
     for (const kid of kids) await this.ctl(`kill ${kid}`)

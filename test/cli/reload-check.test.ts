@@ -28,7 +28,7 @@ async function start(t: Test, flags: readonly string[] = [], keepAlive = false) 
   return { site, run, traffic, stop, control: ['--control', site.path('control')] }
 }
 
-test('reload refuses a release that answers 500, with the evidence; --force deploys it', async (t) => {
+test('reloadCheck: rejects a release that responds 500, with evidence; --force deploys it', async (t) => {
   const { site, run, traffic, stop, control } = await start(t)
   site.link('bad', bad)
   const reload = new Run(t, ['reload', ...control])
@@ -40,14 +40,17 @@ test('reload refuses a release that answers 500, with the evidence; --force depl
   t.same(await traffic.next(), ['one'])
   t.match(await site.status(), { release: { rejected: true }, counters: { lost: 0 } })
   run.signal('SIGHUP')
-  await until(async () => (await site.status()).reloadsFailed === 2, 'HUP to fail too')
+  await until(
+    async () => (await site.status()).reloadsFailed === 2,
+    'the SIGHUP reload to fail too',
+  )
   t.match(await printed(t, ['reload', '--force', ...control]), /^reloaded/)
   t.same(await traffic.next(), ['bad'])
   t.same([...new Set(traffic.texts)], ['one', 'bad'], 'no request is lost')
   await stop()
 })
 
-test('reload refuses a release that crashes or hangs on requests', async (t) => {
+test('reloadCheck: rejects a release that crashes or blocks on requests', async (t) => {
   const { site, traffic, stop } = await start(t, ['--hang-timeout', '1s'])
   site.link('crashes', release('setImmediate(() => req.user.name)'))
   t.match(
@@ -60,7 +63,7 @@ test('reload refuses a release that crashes or hangs on requests', async (t) => 
   await stop()
 })
 
-test('reload deploys a release that answers 503, and one that never answers', async (t) => {
+test('reloadCheck: accepts a release that responds 503, and one that is slower than the check', async (t) => {
   const { site, traffic, stop } = await start(t, ['--leave-timeout', '1s', '--stop-timeout', '1s'])
   site.link('closed', release("res.statusCode = 503; res.end('closed')"))
   t.match(await site.ctl('reload'), /^reloaded/)
@@ -70,7 +73,7 @@ test('reload deploys a release that answers 503, and one that never answers', as
   await stop()
 })
 
-test('reload counts the crashes of a server that does not speak HTTP', async (t) => {
+test('reloadCheck: counts the crashes of a server that does not speak HTTP', async (t) => {
   const site = new Site(t)
   site.link('one', { 'server.js': app("'one'") })
   const run = await site.start(['--kids', '1', 'current/server.js'])
@@ -85,14 +88,14 @@ test('reload counts the crashes of a server that does not speak HTTP', async (t)
   await run.stop(t)
 })
 
-test('reloadCheck off deploys a release that answers 500', async (t) => {
+test('reloadCheck off: deploys a release that responds 500', async (t) => {
   const { site, stop } = await start(t, ['--reload-check', 'off'])
   site.link('bad', bad)
   t.match(await site.ctl('reload'), /^reloaded/)
   await stop()
 })
 
-test("a failed check with reloadStep 'all' rolls back where that is possible", async (t) => {
+test("reloadCheck: a failure with reloadStep 'all' rolls back if possible", async (t) => {
   const { site, traffic, stop } = await start(t, ['--reload-step', 'all'], true)
   site.link('bad', bad)
   t.match(
@@ -114,7 +117,7 @@ test("a failed check with reloadStep 'all' rolls back where that is possible", a
   await stop()
 })
 
-test('a failed check with reloadStep 0 stops the reload, and never rolls back', async (t) => {
+test('reloadCheck: a failure with reloadStep 0 halts the reload and never rolls back', async (t) => {
   const { site, stop } = await start(t, ['--reload-step', '0'])
   site.link('bad', bad)
   t.match(await site.ctl('reload'), /^1: reload failed: .*; generation 2 keeps serving beside/)
@@ -125,7 +128,7 @@ test('a failed check with reloadStep 0 stops the reload, and never rolls back', 
   await stop()
 })
 
-test('rollback never returns to a release that has failed with reloadStep 0', async (t) => {
+test('rollback: never returns to a release that failed its check with reloadStep 0', async (t) => {
   const { site, traffic, stop } = await start(t, ['--reload-step', '0', '--kids', '1'])
   site.link('bad', bad)
   t.match(await site.ctl('reload'), /^1: reload failed/)
@@ -135,7 +138,7 @@ test('rollback never returns to a release that has failed with reloadStep 0', as
   await stop()
 })
 
-test('rollback refuses the previous release once a reload of it has failed', async (t) => {
+test('rollback: refuses the previous release once a reload of it has failed', async (t) => {
   const { site, traffic, stop, control } = await start(t)
   site.link('bad', bad)
   t.match(await printed(t, ['reload', '--force', ...control]), /^reloaded/)
@@ -147,9 +150,9 @@ test('rollback refuses the previous release once a reload of it has failed', asy
   await stop()
 })
 
-test('reload refuses a release that closes its server on an error and exits later', async (t) => {
+test('reloadCheck: rejects a release that closes its server on an error and exits later', async (t) => {
   const { site, run, traffic, stop } = await start(t)
-  // The request keeps the server open until the kid has begun to drain.
+  // The pending request keeps the server open until the kid has begun to drain.
   site.link('closes', {
     'server.js': `const server = require('node:http').createServer((req, res) => {
       server.close(() => process.exit(1))

@@ -1,4 +1,4 @@
-/** `preforkd rollback`, and `rollback()` of the library. */
+/** `preforkd rollback`, and the library's `rollback()`. */
 
 import { readlinkSync } from 'node:fs'
 import { test } from 'tap'
@@ -11,7 +11,7 @@ import { app, Site } from './releases.js'
 const release = (name: string) => ({ 'server.js': app(`'${name}'`) })
 const oneKid = ['--kids', '1', 'current/server.js']
 
-test('rollback restores the previous code and settings, and loses no request', async (t) => {
+test('rollback: restores the previous code and settings, and loses no request', async (t) => {
   const site = new Site(t)
   const files = (name: string, kids: number) => ({
     'server.js': `const { FROM_ENV, FROM_FILE } = process.env
@@ -55,7 +55,7 @@ test('rollback restores the previous code and settings, and loses no request', a
   await run.stop(t)
 })
 
-test('rollback refuses without a previous release in a directory of its own', async (t) => {
+test('rollback: fails unless a previous release exists in its own directory', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(oneKid)
@@ -70,7 +70,7 @@ test('rollback refuses without a previous release in a directory of its own', as
   await run.stop(t)
 })
 
-test('rollback during a reload that then fails does not go back two releases', async (t) => {
+test('rollback: during a reload that then fails, does not go back two releases', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(oneKid)
@@ -90,7 +90,7 @@ test('rollback during a reload that then fails does not go back two releases', a
   await run.stop(t)
 })
 
-test('rollback during a canary ends it, and keeps the release that serves', async (t) => {
+test('rollback: during a canary, aborts it and keeps the current release', async (t) => {
   const site = new Site(t)
   site.link('one', release('one'))
   const run = await site.start(oneKid)
@@ -106,7 +106,7 @@ test('rollback during a canary ends it, and keeps the release that serves', asyn
 
 let site: Site
 withServer(
-  'rollback() of the library restores a release that was given by its own path',
+  'rollback(): the library restores a release that was given by its own path',
   (t) => {
     site = new Site(t)
     for (const name of ['one', 'two']) site.write(name, release(name))

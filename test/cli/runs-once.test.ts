@@ -1,10 +1,13 @@
-/** An app that can run only once, because it locks a file: reloaded, upgraded and recycled under load with `reloadStep: 0`; run with the others. */
+/**
+ * An app that can run only one instance, because it locks a file. It is reloaded, upgraded and
+ * recycled under load with `reloadStep: 0`.
+ */
 
 import { test } from 'tap'
 import { isAlive, until } from '../harness/processes.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
-/** A handler that starts only if no other process has its file. */
+/** A handler that starts only if no other process holds its lock file. */
 const locks = (name: string) => `import { openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 const lock = new URL('lock', import.meta.url)
 try {
@@ -20,7 +23,7 @@ export default (socket) => {
 
 const args = (deploy: Deploy) => ['--handler', deploy.handler, '--kids', '1']
 
-test('an app with a lock is replaced again and again, and no client fails', async (t) => {
+test('reloadStep 0: an app with a lock is replaced repeatedly, and no client fails', async (t) => {
   const deploy = new Deploy(t, locks('one'))
   const server = await Signalled.ready(t, [...args(deploy), '--reload-step', '0'])
   server.clients.begin(4)
@@ -30,7 +33,7 @@ test('an app with a lock is replaced again and again, and no client fails', asyn
     await server.said(/^reloaded: /, times)
     await server.clients.more(20)
     const [kid = 0] = server.kids
-    // It finishes what it has, and has a successor.
+    // The kid finishes its connections and is replaced.
     server.signal('SIGTERM', kid)
     await until(() => !isAlive(kid), 'the kid to end')
     await server.clients.more(20)
@@ -43,11 +46,11 @@ test('an app with a lock is replaced again and again, and no client fails', asyn
     await until(() => !isAlive(old), 'the old parent to end')
     await server.serves('two')
   }
-  t.same(server.lines(/locked/), [], 'no kid has met the lock')
+  t.same(server.lines(/locked/), [], 'no kid found the lock taken')
   await server.end(t, [deploy.path('lock')])
 })
 
-test('without reloadStep the error of a reload names it', async (t) => {
+test('single-instance app: a failed reload suggests reloadStep 0', async (t) => {
   const deploy = new Deploy(t, locks('one'))
   const server = await Signalled.ready(t, args(deploy))
   server.signal('SIGHUP')
@@ -58,7 +61,7 @@ test('without reloadStep the error of a reload names it', async (t) => {
   await server.end(t)
 })
 
-test('if the new code is broken, the log says that nobody serves, and clients wait until it is mended', async (t) => {
+test('reloadStep 0: with broken new code, the outage is logged and clients wait until it is fixed', async (t) => {
   const deploy = new Deploy(t, locks('one'))
   const server = await Signalled.ready(t, [...args(deploy), '--reload-step', '0'])
   deploy.write("throw new Error('I am broken')\n")
@@ -75,7 +78,7 @@ test('if the new code is broken, the log says that nobody serves, and clients wa
   await server.end(t)
 })
 
-/** The first kid that loads it fails: that of the new parent. */
+/** A handler that fails only in the first kid that loads it, which is the new parent's. */
 const breaksOnce = `import { existsSync, writeFileSync } from 'node:fs'
 const been = new URL('been', import.meta.url)
 if (!existsSync(been)) {
@@ -87,7 +90,7 @@ export default (socket) => {
   socket.end('two')
 }\n`
 
-test('an upgrade that fails after the kids have left starts them again', async (t) => {
+test('reloadStep 0: an upgrade that fails after the kids have drained restarts them', async (t) => {
   const deploy = new Deploy(t, locks('one'))
   const server = await Signalled.ready(t, [...args(deploy), '--reload-step', '0'])
   server.clients.begin(2)

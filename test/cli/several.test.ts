@@ -1,4 +1,7 @@
-/** Several servers with one command: one dies and comes back, a bad one harms nobody, and the end leaves nothing. */
+/**
+ * Several servers under one command: one dies and is restarted, an invalid one harms no other, and
+ * a stop leaves nothing behind.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
@@ -17,20 +20,20 @@ const server = (name: string, more = {}) => ({
   ...more,
 })
 
-/** A configuration file, which can be changed. */
+/** A configuration file that the test can rewrite. */
 function configuration(t: Test) {
   const file = join(t.testdir(), 'preforkd.config.json')
   const write = (servers: readonly object[]) => writeFileSync(file, JSON.stringify(servers))
   return { file, write, flags: ['--config', file] }
 }
 
-/** The parents of a server that were up so far, with their addresses. */
+/** The `ready` log lines of a server so far, with each parent's pid and addresses. */
 function parents({ log }: Run, name: string): { pid: number; addresses: string[] }[] {
   const ready = log.filter((line) => line.name === name && line.msg.startsWith('ready: '))
   return ready as unknown as { pid: number; addresses: string[] }[]
 }
 
-/** What a server answers that was up for the so many-th time. */
+/** Waits for a server's `times`-th start and returns its response. */
 async function ask(run: Run, name: string, times = 1): Promise<string> {
   await until(() => parents(run, name).length >= times, `${name} to be up`)
   return (await clientOf(run, name, times).outcome).text
@@ -40,7 +43,7 @@ function clientOf(run: Run, name: string, times = 1): Client {
   return new Client(parents(run, name)[times - 1]?.addresses[0])
 }
 
-test('each server lives for itself, and the end is the end of all', async (t) => {
+test('several servers: each runs and restarts independently, and a stop ends them all', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('api'), server('bad', { slots: 0 })])
   const path = socketPath(t)
@@ -49,7 +52,7 @@ test('each server lives for itself, and the end is the end of all', async (t) =>
   const hear = () => {
     for (let said = systemd.next(); said !== undefined; said = systemd.next()) told.push(said)
   }
-  // Few messages fit in its socket at once.
+  // Poll often, because the notify socket holds only a few messages.
   const hearing = setInterval(hear, 20)
   t.teardown(() => {
     clearInterval(hearing)
@@ -61,13 +64,13 @@ test('each server lives for itself, and the end is the end of all', async (t) =>
   const api = await ask(run, 'api')
 
   process.kill(parents(run, 'web')[0]?.pid as number, 'SIGKILL')
-  t.match(await ask(run, 'web', 2), /^\d+\n$/, 'it has come back')
-  t.equal(await ask(run, 'api'), api, 'the other has heard nothing of it')
+  t.match(await ask(run, 'web', 2), /^\d+\n$/, 'the killed server was restarted')
+  t.equal(await ask(run, 'api'), api, 'the other server was not affected')
 
   write([server('web'), server('bad'), server('new')])
   run.signal('SIGHUP')
-  t.match(await ask(run, 'new'), /^\d+\n$/, 'a reload starts what is new')
-  t.match(await ask(run, 'bad'), /^\d+\n$/, 'and what was bad')
+  t.match(await ask(run, 'new'), /^\d+\n$/, 'a reload starts a newly added server')
+  t.match(await ask(run, 'bad'), /^\d+\n$/, 'a reload starts a server that was fixed')
   await until(() => run.log.some((line) => line.name === 'api' && line.msg === 'stopped'), 'a stop')
   await run.logged(/^reloaded: generation 2 is serving$/)
 
@@ -76,9 +79,9 @@ test('each server lives for itself, and the end is the end of all', async (t) =>
   const page = readFileSync(new URL('../../docs/configuration.md', import.meta.url), 'utf8')
   const title = new RegExp(/pgrep -f '(.+)'/.exec(page)?.[1] ?? '^preforkd: [0-9]+ servers')
   const above = execFileSync('ps', ['-o', 'args=', '-p', `${run.pid}`], { encoding: 'utf8' })
-  t.match(above, title, 'the page finds whom to ask')
+  t.match(above, title, "the manual's pgrep pattern matches the supervisor")
   run.signal('SIGHUP')
-  t.match(await ask(run, 'new', 2), /^\d+\n$/, 'a reload starts what was stopped')
+  t.match(await ask(run, 'new', 2), /^\d+\n$/, 'a reload restarts a stopped server')
   await until(() => told.filter((line) => line.startsWith('READY=1')).length === 3, 'the reload')
 
   await run.stop(t)
@@ -90,10 +93,14 @@ test('each server lives for itself, and the end is the end of all', async (t) =>
   t.strictSame(states, ['READY=1', ...reload, ...reload, 'STOPPING=1'])
   t.ok(told.includes('STATUS=web: up, api: up, bad: failed'))
   const last = run.stderr.split('\n').filter((line) => line.startsWith('preforkd: '))
-  t.match(last, [/^preforkd: slots in .* must be a whole number/], 'only the bad one complained')
+  t.match(
+    last,
+    [/^preforkd: slots in .* must be a whole number/],
+    'only the invalid server printed an error',
+  )
 })
 
-test('TERM to the whole group drops no client, not even of a server that a reload has ended', async (t) => {
+test('several servers: SIGTERM to the group drops no client, even of a server that a reload removed', async (t) => {
   const { write, flags } = configuration(t)
   const holds = { handler: fixture('handlers/holds.js') }
   write([server('stays', holds), server('goes', holds)])
@@ -107,7 +114,7 @@ test('TERM to the whole group drops no client, not even of a server that a reloa
     () => run.log.some(({ name, msg }) => name === 'goes' && /^stops/.test(msg)),
     'a stop',
   )
-  // A second TERM would now make its stop quick, and a quick stop takes less than a second.
+  // After this pause a second SIGTERM would force a quick stop, which takes less than a second.
   await pass(1_000)
   for (const name of ['stays', 'goes'])
     process.kill(parents(run, name)[0]?.pid as number, 'SIGTERM')
@@ -121,12 +128,12 @@ test('TERM to the whole group drops no client, not even of a server that a reloa
   t.equal(await run.end(t), 0)
 })
 
-test('reload and stop without a name mean all servers of the file', async (t) => {
+test('several servers: reload and stop without a name apply to all of them', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('api')])
   const directory = shortDirectory(t)
   chmodSync(directory, 0o777)
-  // Root sees the servers of other tests, too.
+  // Root would see other tests' servers too.
   const user = process.geteuid?.() === 0 ? { uid: 65_534 } : {}
   const how = { env: { XDG_RUNTIME_DIR: directory }, ...user }
   const run = new Run(t, flags, how)
@@ -143,7 +150,7 @@ test('reload and stop without a name mean all servers of the file', async (t) =>
   t.equal(await run.end(t), 0)
 })
 
-test('the exit code is that of the first that has failed', async (t) => {
+test('several servers: the exit code is that of the first failed server', async (t) => {
   const { write, flags } = configuration(t)
   write([server('web'), server('bad', { slots: 0 }), server('gone', { slots: 0 })])
   const run = new Run(t, flags)
@@ -152,7 +159,7 @@ test('the exit code is that of the first that has failed', async (t) => {
   t.equal(await run.end(t), 2)
 })
 
-test('if the process that runs them is killed, the servers stop by themselves', async (t) => {
+test('several servers: they stop by themselves if their supervisor is killed', async (t) => {
   const { write, flags } = configuration(t)
   write([server('a'), server('b')])
   const run = new Run(t, flags)
@@ -161,7 +168,7 @@ test('if the process that runs them is killed, the servers stop by themselves', 
   t.equal(await run.end(t), 'SIGKILL')
 })
 
-test('one of several can be chosen, checked and shown', async (t) => {
+test('several servers: --only, --check and --print-config work', async (t) => {
   const { file, write, flags } = configuration(t)
   write([server('a'), server('b', { handler: '/nowhere.js' })])
   const check = new Run(t, [...flags, '--check'])

@@ -1,11 +1,13 @@
-/** Signals to a command that is not up yet: none is lost, and none ends it but those that should. */
+/**
+ * Signals that arrive before the server is up: none is lost, and only stop signals end the process.
+ */
 
 import { existsSync } from 'node:fs'
 import { test } from 'tap'
 import { until } from '../harness/processes.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
-/** A configuration that is read until a file is there. */
+/** A configuration that keeps loading until the file `go` exists. */
 const slow = `import { existsSync, writeFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 export default async () => {
@@ -14,7 +16,7 @@ export default async () => {
   return { handler: './handler.mjs', kids: 1 }
 }\n`
 
-test('what is asked for while the configuration is read is done when the server is up', async (t) => {
+test('signals: those sent while the configuration loads are handled once the server is up', async (t) => {
   const deploy = new Deploy(t)
   deploy.write(slow, 'preforkd.config.mjs')
   const server = new Signalled(t, ['--config', deploy.path('preforkd.config.mjs')], undefined, {
@@ -23,7 +25,7 @@ test('what is asked for while the configuration is read is done when the server 
   await until(() => existsSync(deploy.path('reading')), 'the configuration to be read')
   for (const name of ['SIGUSR1', 'SIGHUP', 'SIGTTIN'] as const) server.signal(name, server.run.pid)
   deploy.write('', 'go')
-  // Each thread may take a signal, so they come in any order.
+  // Any thread may receive a signal, so they can arrive in any order.
   await server.said(/^reloaded: generation 2 is serving/)
   await server.said(/^resized: at most 2 kids/)
   t.notMatch(server.run.stderr, /Debugger/)
@@ -31,7 +33,7 @@ test('what is asked for while the configuration is read is done when the server 
   await server.end(t)
 })
 
-test('TERM ends a command that reads its configuration', async (t) => {
+test('signals: SIGTERM ends the CLI while its configuration loads', async (t) => {
   const deploy = new Deploy(t)
   deploy.write(slow, 'preforkd.config.mjs')
   const server = new Signalled(t, [], undefined, { cwd: deploy.directory })

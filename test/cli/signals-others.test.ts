@@ -1,4 +1,7 @@
-/** TTIN, TTOU, WINCH, STOP and CONT to a real command, and exit code 125 from its kids; run with the other tests. */
+/**
+ * SIGTTIN, SIGTTOU, SIGWINCH, SIGSTOP and SIGCONT sent to a real server, and exit code 125 from its
+ * kids.
+ */
 
 import { test } from 'tap'
 import { Client } from '../clients/tcp.js'
@@ -6,13 +9,13 @@ import { lookAt, pass, until } from '../harness/processes.js'
 import { Run } from '../harness/run.js'
 import { Deploy, Signalled } from '../process/deploy.js'
 
-/** Stops processes, and settles when they are. */
+/** Sends SIGSTOP to the processes and waits until they are stopped. */
 async function stop(pids: readonly number[]): Promise<void> {
   for (const pid of pids) process.kill(pid, 'SIGSTOP')
   await until(() => pids.every((pid) => lookAt(pid)?.state === 'T'), 'all to be stopped')
 }
 
-test('a pool grows, shrinks, is parked and serves again, and no client fails', async (t) => {
+test('signals: SIGTTIN, SIGTTOU and SIGWINCH grow, shrink and park the pool, and no client fails', async (t) => {
   const server = await Signalled.ready(t, ['--handler', new Deploy(t).handler, '--kids', '1'])
   for (const kids of [2, 3]) {
     server.signal('SIGTTIN')
@@ -25,7 +28,7 @@ test('a pool grows, shrinks, is parked and serves again, and no client fails', a
   }
   await server.said(/^resized/, 5)
   await server.clients.more(20)
-  t.equal(server.kids.length, 1, 'one always remains')
+  t.equal(server.kids.length, 1, 'one kid always remains')
 
   server.signal('SIGWINCH')
   await server.said(/^parked/)
@@ -36,7 +39,7 @@ test('a pool grows, shrinks, is parked and serves again, and no client fails', a
   for (const { outcome } of waiting) t.equal((await outcome).result, 'ok')
   await server.said(/^reloaded: generation 2/)
 
-  t.comment('parked in the middle of a reload it stays parked')
+  t.comment('a server that is parked during a reload stays parked')
   server.signal('SIGHUP')
   await server.said(/^reloads: /, 2)
   server.signal('SIGWINCH')
@@ -48,8 +51,8 @@ test('a pool grows, shrinks, is parked and serves again, and no client fails', a
   await server.end(t)
 })
 
-test('when the parent, or it and its kids, are stopped for long and go on, no kid is killed', async (t) => {
-  // The stop takes three times as long as the longest of these that begin with a connection.
+test('signals: no kid is killed after a long SIGSTOP of the parent, or of the parent and its kids', async (t) => {
+  // The pause below is three times as long as these timeouts.
   const times = ['--accept-timeout', '600ms', '--connection-timeout', '600ms']
   const server = await Signalled.ready(t, [
     '--handler',
@@ -63,12 +66,12 @@ test('when the parent, or it and its kids, are stopped for long and go on, no ki
   server.clients.begin(8)
   for (const whole of [false, true]) {
     await server.clients.more(30)
-    // Kids first: so that they have orders that they cannot have answered when all goes on.
+    // Stop the kids first, so that they have unanswered orders when everything resumes.
     if (whole) await stop(kids)
     if (whole) await pass(50)
     await stop([parent])
     await pass(1_800)
-    // The parent first: it must not judge those who have not run yet.
+    // Resume the parent first: it must not blame kids that have not run yet.
     for (const pid of whole ? [parent, ...kids] : [parent]) process.kill(pid, 'SIGCONT')
     await server.clients.more(30)
     t.same(server.lines(/^killed/), [])
@@ -77,7 +80,7 @@ test('when the parent, or it and its kids, are stopped for long and go on, no ki
   await server.end(t)
 })
 
-test('a kid that ends with 125 before it is up stops the server, with exit code 1 and one sentence', async (t) => {
+test('exit code 125 from a starting kid stops the server with exit code 1 and one sentence', async (t) => {
   const { handler } = new Deploy(t, 'process.exit(125)\n')
   const run = new Run(t, ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', '2'])
   t.equal(await run.end(t), 1)

@@ -1,4 +1,4 @@
-/** Pairs of signals to a real command, the second on the heels of the first; run with the other tests. */
+/** Pairs of signals sent to a real server in quick succession. */
 
 import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
@@ -9,12 +9,12 @@ import { isAlive, until } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
 import { Signalled } from '../process/deploy.js'
 
-/** Commands that run at once. */
+/** How many servers run concurrently. */
 const atOnce = 4
-/** Kids are light, because there are hundreds. */
+/** A shell script as the kid, because the test starts hundreds. */
 const kid = `sh ${fixture('kids/counts.sh')}`
 
-/** Whether a signal waits to be delivered to a process. */
+/** Whether the process has a pending signal. */
 function isPending(pid: number): boolean {
   try {
     return !/^ShdPnd:\s+0+$/m.test(readFileSync(`/proc/${pid}/status`, 'latin1'))
@@ -23,7 +23,10 @@ function isPending(pid: number): boolean {
   }
 }
 
-/** What the docs say comes of two signals: what the server is doing, how many kids it has, whether it was upgraded. */
+/**
+ * The documented outcome of two signals: the server's state, its number of kids, and whether it was
+ * upgraded.
+ */
 function documented(pair: readonly Signal[]): { doing: Doing; kids: number; upgraded: boolean } {
   let doing: Doing = 'running'
   let kids = 2
@@ -42,7 +45,7 @@ function documented(pair: readonly Signal[]): { doing: Doing; kids: number; upgr
     if (action === 'park') kids = 0
     if (action === 'upgrade') upgraded = true
   }
-  // The new parent begins as its options say, whatever has become of the old one.
+  // The new parent starts from its options, whatever happened to the old one.
   if (upgraded && doing !== 'draining' && doing !== 'quitting') {
     return { doing: 'running', kids: 2, upgraded }
   }
@@ -54,17 +57,18 @@ type Pair = readonly [Signal, Signal]
 async function tryEach(t: Test, open: Pair[]): Promise<void> {
   for (let pair = open.shift(); pair !== undefined; pair = open.shift()) {
     const [first, second] = pair
-    await t.test(`${first} and then ${second}`, async (t) => {
+    await t.test(`signals: ${first} followed by ${second}`, async (t) => {
       const server = new Signalled(t, ['--kid', kid, '--kids', '2', '--stop-timeout', '20s'])
       await server.said(/^ready: 2 kids/)
       const old = server.parent
       server.signal(first)
-      // The kernel hands out what is pending by number, and the same signal only once.
+      // The kernel delivers pending signals in numeric order and merges duplicates, so wait for the
+      // first.
       await until(() => !isPending(old), `${first} to be delivered`)
       if (isAlive(old)) server.signal(second)
       const { doing, kids, upgraded } = documented([first, second])
       if (doing === 'draining' || doing === 'quitting') {
-        t.equal(await server.run.end(t), 0, 'it ends as it was asked to')
+        t.equal(await server.run.end(t), 0, 'the server exits cleanly')
         return
       }
       if (upgraded) {
@@ -76,7 +80,7 @@ async function tryEach(t: Test, open: Pair[]): Promise<void> {
         await server.said(/^(reloaded: |no reload: )/)
       }
       const exactly = () => server.kids.length === kids && server.run.left().length === kids + 1
-      await until(exactly, `${kids} kids and nobody else`)
+      await until(exactly, `${kids} kids and no other process`)
       t.same(server.lines(/defect|debugger/i), [])
       t.notMatch(server.run.stderr, /Debugger listening/)
       await server.end(t)
@@ -84,11 +88,16 @@ async function tryEach(t: Test, open: Pair[]): Promise<void> {
   }
 }
 
-/** Every third pair, and with ALL=1 each: the pure machine is tried with all triples in any case. */
+/**
+ * Tests every third pair, or all with ALL=1. The pure state machine is tested with all triples
+ * anyway.
+ */
 const isTried = (first: number, second: number) =>
   process.env.ALL === '1' || (first + second) % 3 === 0
 
-test('whatever is under way, the next signal means what it says', { jobs: atOnce }, async (t) => {
+test('signals: each has its documented effect, whatever the previous signal started', {
+  jobs: atOnce,
+}, async (t) => {
   const open = signals.flatMap((first, at) =>
     signals.filter((_, other) => isTried(at, other)).map((second): Pair => [first, second]),
   )

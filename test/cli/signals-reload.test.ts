@@ -1,11 +1,14 @@
-/** HUP to a real command: new code without a gap, broken code without harm, storms of it; run with the other tests. */
+/**
+ * SIGHUP to a real server: new code without downtime, broken code without harm, and bursts of
+ * signals.
+ */
 
 import { test } from 'tap'
 import { Deploy, Signalled, version } from '../process/deploy.js'
 
 const configured = 'export default { kids: 2, readyTimeout: "4s" }\n'
 
-/** What a deploy may break, by the name of the file, and what the log says of it. */
+/** Broken deploys: the file, its contents, and the expected log line. */
 const broken: readonly [name: string, text: string, reason: RegExp][] = [
   [
     'handler.mjs',
@@ -29,7 +32,7 @@ const broken: readonly [name: string, text: string, reason: RegExp][] = [
   ],
 ]
 
-test('HUP serves the new handler, a broken deploy leaves the old kids serving, and no client fails', async (t) => {
+test('SIGHUP: serves the new handler, a broken deploy keeps the old kids, and no client fails', async (t) => {
   const deploy = new Deploy(t)
   deploy.write(configured, 'preforkd.config.mjs')
   const config = ['--config', deploy.path('preforkd.config.mjs')]
@@ -43,10 +46,10 @@ test('HUP serves the new handler, a broken deploy leaves the old kids serving, a
     server.signal('SIGHUP')
     await server.said(reason)
     await server.haveKids(2)
-    t.same(server.kids.sort(), old, 'the old kids are there, and nobody else')
+    t.same(server.kids.sort(), old, 'only the old kids are running')
     await server.clients.more(20)
     t.match(await server.ask(), new RegExp(`^${serves} `))
-    t.equal(server.lines(reason).length, 1, 'it says why once')
+    t.equal(server.lines(reason).length, 1, 'the reason is logged once')
 
     serves = `after ${name} ${reloads}`
     deploy.write(version(serves))
@@ -62,12 +65,12 @@ test('HUP serves the new handler, a broken deploy leaves the old kids serving, a
   }
   t.equal(server.run.pid, server.parent, 'the parent is the same')
 
-  t.comment('a hundred HUPs in a row make a few generations')
+  t.comment('a hundred SIGHUPs in a row create only a few generations')
   const before = server.lines(/^reloads: /).length
   deploy.write(version('last'))
   for (let i = 0; i < 100; i++) {
     server.signal('SIGHUP')
-    // Each by itself, as far as the kernel tells them apart.
+    // Yield between signals, so that the kernel merges as few as possible.
     await new Promise((resolve) => setImmediate(resolve))
   }
   await server.said(/^reloaded: /, reloads + 1)

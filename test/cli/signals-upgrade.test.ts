@@ -1,4 +1,6 @@
-/** USR2 to a real command: a new parent takes over under load, or the old one goes on as if nothing had been; run with the others. */
+/**
+ * SIGUSR2 to a real server: a new parent takes over under load, or the old one continues unharmed.
+ */
 
 import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -14,7 +16,7 @@ const flags = (deploy: Deploy) => [
   ...['--messages', 'on', '--ready-timeout', '4s'],
 ]
 
-/** Watches the pid file at every turn: what it says must be alive whenever it is read. */
+/** Polls the pid file. Returns a function that lists every pid read from it that was not alive. */
 function watchPid(t: Test, deploy: Deploy): () => number[] {
   const wrong: number[] = []
   const timer = setInterval(() => {
@@ -28,14 +30,14 @@ function watchPid(t: Test, deploy: Deploy): () => number[] {
   }
 }
 
-/** Tells the pid of the first parent: the kids share it. */
+/** A handler that responds with the first parent's pid, which it keeps in the shared store. */
 const remembers = (name: string) => `export default async (socket, { store }) => {
   socket.on('error', () => {})
   await store.compareAndSet('first', undefined, process.ppid, { expires: 3_600_000 })
   socket.end('${name} ' + (await store.get('first')))
 }\n`
 
-test('USR2 has a new parent take over, or the old one go on, and no client fails', async (t) => {
+test('SIGUSR2: a new parent takes over, or the old one continues, and no client fails', async (t) => {
   const deploy = new Deploy(t, remembers('one'))
   const [socket, pidFile] = [deploy.path('socket'), deploy.path('pid')]
   const server = new Signalled(t, flags(deploy), socket)
@@ -50,17 +52,17 @@ test('USR2 has a new parent take over, or the old one go on, and no client fails
     deploy.write(remembers(name))
     server.signal('SIGUSR2')
     await server.said(/^upgrade: starting a new parent/, upgrades + 1)
-    // The same upgrade.
+    // A second signal joins the same upgrade.
     server.signal('SIGUSR2')
     await server.said(/^ready: 2 kids/, upgrades + 2)
     await until(() => !isAlive(old), 'the old parent to end')
     t.not(server.parent, old)
-    t.ok(existsSync(socket), 'the path is there')
+    t.ok(existsSync(socket), 'the socket file still exists')
     await server.serves(name)
-    t.equal(await server.ask(), `${name} ${first}`, 'what kids share outlives the upgrade')
+    t.equal(await server.ask(), `${name} ${first}`, 'the shared store survives the upgrade')
   }
   await until(() => server.run.process.exitCode !== null, 'its exit code')
-  t.equal(server.run.process.exitCode, 0, 'the first parent has ended well')
+  t.equal(server.run.process.exitCode, 0, 'the first parent exited cleanly')
   t.equal(server.lines(/^upgrade: starting/).length, 2)
 
   const { parent } = server
@@ -77,9 +79,9 @@ test('USR2 has a new parent take over, or the old one go on, and no client fails
     server.signal('SIGUSR2')
     if (signal !== undefined) process.kill(await heirOf(parent), signal)
     t.match(await server.said(/^upgrade failed: /, failures + 1), reason)
-    await until(() => server.run.left().length === 3, 'nothing of the new parent to be left')
+    await until(() => server.run.left().length === 3, "all of the new parent's processes to exit")
     t.equal(pidIn(pidFile), parent)
-    t.notOk(existsSync(`${pidFile}.old`), 'it has its own name again')
+    t.notOk(existsSync(`${pidFile}.old`), 'the pid file has its original name again')
     t.same(server.kids.sort(), kids)
     await server.clients.more(20)
   }
@@ -89,12 +91,12 @@ test('USR2 has a new parent take over, or the old one go on, and no client fails
   await server.serves('four')
   await until(() => !isAlive(parent), 'the old parent to end')
   t.equal(pidIn(pidFile), server.parent)
-  t.same(wrongPids(), [], 'the pid file was right at every moment')
+  t.same(wrongPids(), [], 'the pid file always named a live process')
   await server.end(t, [socket, pidFile, `${pidFile}.old`])
 })
 
 for (const name of ['SIGTERM', 'SIGINT'] as const) {
-  test(`${name} in the middle of an upgrade ends both parents`, async (t) => {
+  test(`upgrade: ${name} in the middle stops both parents`, async (t) => {
     const deploy = new Deploy(t)
     const server = new Signalled(t, flags(deploy))
     await server.said(/^ready: 2 kids/)
@@ -104,7 +106,7 @@ for (const name of ['SIGTERM', 'SIGINT'] as const) {
     t.equal(await server.run.end(t), 0)
     t.notOk(existsSync(deploy.path('pid')))
     t.notOk(existsSync(deploy.path('pid.old')))
-    // The port is free: nobody has it open any more.
+    // The port must be free, with no process still holding it.
     const { port } = server.clients.address() as { port: number }
     const other = createServer()
     await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve))
@@ -112,7 +114,7 @@ for (const name of ['SIGTERM', 'SIGINT'] as const) {
   })
 }
 
-/** One kid of two is up at once, and the other never. */
+/** Of two kids, one comes up immediately and the other never does. */
 const halfUp = `export const setup = (kid) => kid.index === 1 ? new Promise(() => {}) : undefined
 export default (socket) => {
   socket.on('error', () => {})
@@ -120,7 +122,7 @@ export default (socket) => {
   setTimeout(() => socket.end('to its end'), 1_000)
 }\n`
 
-test('a stop lets a new parent that is not up yet finish the connections that it has', async (t) => {
+test('upgrade: a stop lets a new parent that is not up yet finish its connections', async (t) => {
   const deploy = new Deploy(t)
   const server = new Signalled(t, flags(deploy))
   await server.said(/^ready: 2 kids/)
@@ -133,7 +135,7 @@ test('a stop lets a new parent that is not up yet finish the connections that it
   t.equal(await server.run.end(t), 0)
 })
 
-test('under nodemon USR2 ends the server, which is then started again', async (t) => {
+test('SIGUSR2: under nodemon it stops the server, which nodemon then restarts', async (t) => {
   const deploy = new Deploy(t)
   const socket = socketPath(t)
   const program = fixture('supervisors/nodemon.js')

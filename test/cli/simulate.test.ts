@@ -1,4 +1,4 @@
-/** `preforkd simulate`: what it prints, what it draws, and what it refuses. */
+/** `preforkd simulate`: its table, its chart, and its usage errors. */
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { printed, Run, refused } from '../harness/run.js'
 
 const load = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
 
-test('a table has a line for each choice, and a picture too', async (t) => {
+test('simulate: --compare prints one row per combination, and --out draws a chart', async (t) => {
   const cwd = shortDirectory(t)
   const choices = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
   const table = await printed(t, ['simulate', ...load, '--cores', '2', ...choices], { cwd })
@@ -22,7 +22,7 @@ test('a table has a line for each choice, and a picture too', async (t) => {
   t.match(picture, /^<svg .*How long clients waited.*kids 4, slots 8.*<\/svg>$/s)
 })
 
-test('the smallest pool for a target is named, with its memory', async (t) => {
+test('simulate: --target finds the smallest pool and its memory', async (t) => {
   const cwd = shortDirectory(t)
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
@@ -37,7 +37,7 @@ test('the smallest pool for a target is named, with its memory', async (t) => {
   t.match(never.stdout, /too few cores: more kids would not help/)
 })
 
-test('what cannot be simulated is refused in one sentence', async (t) => {
+test('simulate: invalid input gets a one-sentence error', async (t) => {
   for (const [argv, sentence] of [
     [[], "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE"],
     [[...load, '--from', 'x'], '--from and --rate cannot be combined: the file defines the load'],

@@ -1,9 +1,9 @@
-/** Runs the commands of `preforkd ctl` in the process of the test. */
+/** Runs `preforkd ctl` commands inside the test process. */
 
 import type { Control } from '../../src/features/admin/ctl/ctl-client.js'
 import { runNamed } from '../../src/features/admin/ctl/ctl-commands.js'
 
-/** What a command writes. `line` is its name and its arguments. */
+/** Runs a command and returns its output. `line` is the command's name and arguments. */
 export async function written(
   control: Control,
   line: string,

@@ -1,4 +1,7 @@
-/** What a server does between TERM and its stop, so that balancers learn of it; run with the other tests. */
+/**
+ * `stopDelay`: what a server does between SIGTERM and its stop, so that load balancers notice in
+ * time.
+ */
 
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -25,10 +28,10 @@ async function serve(t: Test, ...more: string[]) {
   return { server, status, agent }
 }
 
-/** One request, which offers to keep the connection. */
+/** Sends one request with `Connection: keep-alive`. */
 const get = ({ run }: Signalled) => ask(run, { path: '/', headers: { Connection: 'keep-alive' } })
 
-test('after TERM it says that it is not ready, and goes on for stopDelay', async (t) => {
+test('stopDelay: after SIGTERM the server reports not ready but keeps serving', async (t) => {
   const { server, status, agent } = await serve(t, '--stop-delay', '1h')
   t.match(await ask(status, '/readyz'), { status: 200 })
   t.equal((await get(server)).headers.connection, 'keep-alive')
@@ -38,14 +41,14 @@ test('after TERM it says that it is not ready, and goes on for stopDelay', async
   t.equal(await text(connect(agent)), 'drain\n')
   t.match(await get(server), { status: 200, headers: { connection: 'close' } })
 
-  t.comment('a kid that dies is replaced, and its successor knows')
+  t.comment('a kid that dies is replaced, and its successor also closes connections')
   const before = server.kids
   for (const pid of before) process.kill(pid, 'SIGKILL')
   await until(() => server.kids.every((pid) => !before.includes(pid)), 'the old kids to be gone')
   await server.haveKids(2)
   t.match(await get(server), { status: 200, headers: { connection: 'close' } })
 
-  t.comment('neither another TERM nor a HUP changes anything')
+  t.comment('neither another SIGTERM nor a SIGHUP changes anything')
   await pass(1_001)
   server.signal('SIGTERM')
   server.signal('SIGHUP')
@@ -57,7 +60,7 @@ test('after TERM it says that it is not ready, and goes on for stopDelay', async
   t.equal(server.lines(/^stops at once/).length, 1)
 })
 
-test('when stopDelay is over it stops gracefully, and has all of stopTimeout', async (t) => {
+test('stopDelay: afterwards the server stops gracefully, with the full stopTimeout', async (t) => {
   const { server } = await serve(t, '--stop-delay', '400ms', '--stop-timeout', '20s')
   const begun = performance.now()
   server.signal('SIGTERM')
@@ -72,7 +75,7 @@ test('when stopDelay is over it stops gracefully, and has all of stopTimeout', a
   )
 })
 
-test('--check says how long whoever stops the server must wait', async (t) => {
+test('stopDelay: --check prints the grace period that a supervisor must allow', async (t) => {
   const { handler } = new Deploy(t, app)
   const times = ['--stop-delay', '10s', '--stop-timeout', '20s']
   const run = new Run(t, ['--handler', handler, '--protocol', 'http', ...times, '--check'])

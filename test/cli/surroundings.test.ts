@@ -1,4 +1,7 @@
-/** The command where something is missing around it: descriptors, places to write, whoever is told. */
+/**
+ * The CLI in a deficient environment: too few descriptors, nowhere to write, an unreachable service
+ * manager, a broken addon.
+ */
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,14 +12,14 @@ import { preforkd } from './on-terminal.js'
 
 const handler = fixture('handlers/logs.js')
 
-/** Runs a line of the shell in which `preforkd` is the command. */
+/** Runs a shell command line in which `preforkd` is defined as the CLI. */
 async function inShell(t: Test, line: string, env: Record<string, string> = {}) {
   const script = `preforkd() { ${preforkd} "$@"; }\n${line}`
   const run = new Run(t, [script], { node: 'sh', program: '-c', env })
   return { status: await run.end(t), stdout: run.stdout, stderr: run.stderr }
 }
 
-test('with too few descriptors, one sentence says what to raise', async (t) => {
+test('CLI: with too few descriptors, one sentence names the limit to raise', async (t) => {
   const listens = fixture('listening/servers.js')
   const calls = [`--handler '${handler}'`, `'${listens}'`, `--check --handler '${handler}'`]
   for (const [limit, call] of [20, 30].flatMap((limit) => calls.map((call) => [limit, call]))) {
@@ -39,7 +42,7 @@ test('with too few descriptors, one sentence says what to raise', async (t) => {
   t.equal(enough.status, 0, enough.stderr)
 })
 
-test('--check says where it cannot make its socket', async (t) => {
+test('--check: names the directory in which it cannot create its socket', async (t) => {
   const TMPDIR = join(t.testdir(), 'none')
   const { status, stderr } = await inShell(t, `preforkd --check --handler '${handler}'`, { TMPDIR })
   t.equal(
@@ -49,7 +52,7 @@ test('--check says where it cannot make its socket', async (t) => {
   t.equal(status, 2)
 })
 
-test('if the disk is full that standard output goes to, the command says so', {
+test('CLI: reports a full disk on stdout', {
   skip: process.platform !== 'linux' && 'needs /dev/full',
 }, async (t) => {
   for (const call of ['--help', `--print-config --handler '${handler}'`]) {
@@ -57,10 +60,14 @@ test('if the disk is full that standard output goes to, the command says so', {
     t.match(stderr, /^preforkd: cannot write to standard output: ENOSPC.*\n$/)
     t.equal(status, 1)
   }
-  t.strictSame((await inShell(t, 'preforkd --help >&-')).stderr, '', 'nobody misses what is closed')
+  t.strictSame(
+    (await inShell(t, 'preforkd --help >&-')).stderr,
+    '',
+    'a closed stdout is not an error',
+  )
 })
 
-test('a server of systemd in another machine is warned about, and serves', async (t) => {
+test('CLI: a vsock NOTIFY_SOCKET gets a warning, and the server still serves', async (t) => {
   const run = await serve(t, ['--handler', handler], { env: { NOTIFY_SOCKET: 'vsock:2:9999' } })
   t.equal((await run.client().outcome).result, 'ok')
   await run.stop(t)
@@ -69,7 +76,7 @@ test('a server of systemd in another machine is warned about, and serves', async
   t.equal(warnings.length, 1)
 })
 
-test('native code that does not load is blamed, and not the address', async (t) => {
+test('CLI: an addon that fails to load is reported as such, not as a listen error', async (t) => {
   const folder = t.testdir()
   install(today, folder)
   writeFileSync(join(folder, 'src/native/build/Release/preforkd.node'), 'not a library')

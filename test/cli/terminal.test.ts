@@ -1,4 +1,7 @@
-/** The command on a terminal: what a key pressed there does to the parent, to kids and to programs that they have started. */
+/**
+ * The CLI on a terminal: what Ctrl-C and a hangup do to the parent, its kids and their child
+ * processes.
+ */
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,7 +15,10 @@ import { noTerminal, preforkd, Terminal } from './on-terminal.js'
 
 const controlC = '\x03'
 
-/** A terminal on which a shell runs a line; `{}` in it is the server, which logs to a file, and `{2}` are two servers. */
+/**
+ * Runs a shell command line on a terminal. `{}` in it stands for a server that logs to a file, and
+ * `{2}` for two servers.
+ */
 class OnTerminal {
   readonly #log: string
   readonly terminal: Terminal
@@ -42,7 +48,7 @@ class OnTerminal {
     })
   }
 
-  /** Settles with the pid of the server. */
+  /** Resolves with the server's pid once it is ready. */
   async ready(): Promise<number> {
     const pid = Number(await this.logged(/pid (\d+)/))
     this.#port = Number(await this.logged(/on 127\.0\.0\.1:(\d+)/))
@@ -68,10 +74,10 @@ class OnTerminal {
 for (const [how, line] of [
   ['in place of the shell', 'exec {}'],
   ['by the shell', '{}; true'],
-  ['with its output elsewhere', 'exec {} >/dev/null 2>&1'],
-  ['beside another', 'exec {2}'],
+  ['with its output redirected', 'exec {} >/dev/null 2>&1'],
+  ['together with another server', 'exec {2}'],
 ] as const) {
-  test(`a server that was started ${how} ends with its terminal, and drops no client`, {
+  test(`terminal hangup: a server started ${how} stops gracefully and drops no client`, {
     skip: noTerminal,
   }, async (t) => {
     const user = new OnTerminal(t, line)
@@ -88,12 +94,12 @@ for (const [how, line] of [
     t.equal((await client.end()).result, 'ok')
     await until(() => !isAlive(pid), 'the server to end')
     await user.logged(/"stopped"/)
-    // The shell, or the process that runs the servers. Who has started the terminal is gone too.
-    await until(() => !isAlive(above), 'nobody to be left')
+    // That is the shell or the multi-server supervisor.
+    await until(() => !isAlive(above), "the server's parent process to exit")
   })
 }
 
-test('Control-C drops no client, until it is pressed again', { skip: noTerminal }, async (t) => {
+test('Ctrl-C: drops no client until it is pressed again', { skip: noTerminal }, async (t) => {
   for (const isPatient of [true, false]) {
     const user = new OnTerminal(t, 'exec {}')
     const pid = await user.ready()
@@ -107,11 +113,12 @@ test('Control-C drops no client, until it is pressed again', { skip: noTerminal 
       await client.heard(/still there/)
       t.equal((await client.end()).result, 'ok')
     } else {
-      // What comes within a second is the same one: npm passes on what the whole group has had.
+      // A second SIGINT within a second counts as the same one, because npm forwards what the group
+      // already got.
       await until(() => performance.now() - begun > 1_100, 'a second to pass')
       user.terminal.type(controlC)
     }
-    // The second time its client is still there.
+    // After a second Ctrl-C, the server exits although its client is still connected.
     await until(() => !isAlive(pid), 'the server to end')
     await client.outcome
   }
@@ -134,7 +141,7 @@ for (const line of ['nohup {}', 'setsid -w {}']) {
   })
 }
 
-test('Control-C stops the server, its kids and what they have started; kids have no terminal', {
+test('Ctrl-C: stops the server, its kids and their child processes; kids have no terminal', {
   skip: noTerminal,
 }, async (t) => {
   const handler = fixture('handlers/starts-a-program-at-once.js')
@@ -144,7 +151,7 @@ test('Control-C stops the server, its kids and what they have started; kids have
   const [parent = 0] = offspring(user.process.pid as number)
   const [kid = 0] = offspring(parent)
   const [program = 0] = offspring(kid)
-  t.ok([parent, kid, program].every(isAlive), 'all are there')
+  t.ok([parent, kid, program].every(isAlive), 'all three processes are running')
   t.not(sessionOf(parent).terminal, 0, 'the parent is on the terminal')
   t.equal(sessionOf(kid).terminal, 0)
 

@@ -1,4 +1,4 @@
-/** The screen of `preforkd top`: what keys do, and that it fits every terminal. */
+/** The screen of `preforkd top`: what each key does, and that it fits every terminal size. */
 
 import t from 'tap'
 import { kidText } from '../../src/features/admin/ctl/ctl-reports.js'
@@ -47,7 +47,7 @@ function scene(kids: readonly KidReport[]): Scene {
   return { report, samples: [], events: Array.from({ length: 9 }, () => event) }
 }
 
-t.test('the screen fits, with and without colours', async (t) => {
+t.test('top: the screen fits every terminal size, with and without colour', async (t) => {
   const many = Array.from({ length: 99 }, (_, i) => kid(i + 1, { label: 'x'.repeat(200) }))
   for (const kids of [[], [kid(1)], many]) {
     for (const [columns, rows] of [
@@ -59,7 +59,7 @@ t.test('the screen fits, with and without colours', async (t) => {
       for (const colour of [true, false]) {
         for (const view of [firstView, { ...firstView, showsHelp: true, chosen: 1 }]) {
           const lines = draw(scene(kids), view, { columns, rows, colour })
-          // biome-ignore lint/suspicious/noControlCharactersInRegex: those of colours
+          // biome-ignore lint/suspicious/noControlCharactersInRegex: matches ANSI colour codes
           const plain = lines.map((line) => line.replaceAll(/\x1b\[[\d;]+m/g, ''))
           t.ok(lines.length <= rows, `${lines.length} of ${rows} lines`)
           t.ok(plain.every((line) => [...line].length <= columns))
@@ -74,10 +74,10 @@ t.test('the screen fits, with and without colours', async (t) => {
     { columns: 90, rows: 30, colour: false },
   )
   t.match(text.join('\n'), /\noverloaded for 3s: /)
-  t.match(text.join('\n'), /\n> +1 +101 /, 'the chosen kid is marked without colours')
+  t.match(text.join('\n'), /\n> +1 +101 /, 'the selected kid is marked without colour')
 })
 
-t.test('with 400 kids in trouble, what matters is on a small screen', async (t) => {
+t.test('top: with 400 kids in trouble, the key figures fit on a small screen', async (t) => {
   const now = Date.now()
   const made = new MadeServer({ scene: 'trouble', kids: 400, requests: true })
   const scene = { report: made.status(now), samples: made.samples(now), events: [] }
@@ -89,12 +89,16 @@ t.test('with 400 kids in trouble, what matters is on a small screen', async (t) 
     for (const fact of ['p99 2.3 s', '8.3% errors', /12\d waiting/, '21 blocked', '7 lost']) {
       t.match(plain, fact)
     }
-    t.match(plain, /\n##!\+#+x#+/, 'a sign for each kid')
-    t.match(text({ ...firstView, chosen: 440 }, false), /\n> ?440 /, 'the chosen kid is in view')
+    t.match(plain, /\n##!\+#+x#+/, 'one symbol per kid')
+    t.match(
+      text({ ...firstView, chosen: 440 }, false),
+      /\n> ?440 /,
+      'the selected kid is scrolled into view',
+    )
     t.match(text({ ...firstView, showsHelp: true }, false), /\nEscape closes this help$/)
     const coloured = text(firstView, true)
     for (const fact of ['355 busy', '21 blocked', '7 lost', '8.3% errors (5xx)']) {
-      // biome-ignore lint/suspicious/noControlCharactersInRegex: those of colours
+      // biome-ignore lint/suspicious/noControlCharactersInRegex: matches ANSI colour codes
       t.match(coloured.split(fact)[0], /\x1b\[[\d;]*38;5;\d+m$/, `${fact} has a colour`)
     }
   }
@@ -103,10 +107,10 @@ t.test('with 400 kids in trouble, what matters is on a small screen', async (t) 
   const report = { ...scene, report: calm.status(now), samples: calm.samples(now) }
   const lines = draw(report, firstView, { columns: 80, rows: 24, colour: true })
   t.match(lines.join('\n'), /\n\d+ connections\/s {2}0 waiting/, 'without requests')
-  t.match(lines.join('\n'), / {2}0 shed|^0 lost/m, 'what has not happened has no colour')
+  t.match(lines.join('\n'), / {2}0 shed|^0 lost/m, 'a counter that has not grown has no colour')
 })
 
-t.test('keys choose, sort, ask before a kill, and steer', async (t) => {
+t.test('top: keys select and sort, and actions need a confirmation', async (t) => {
   const kids = [kid(1), kid(2, { rss: 9e7 }), kid(3)]
   const after = (view: View, ...keys: string[]) => {
     const type = ({ view: { question, ...rest } }: Pressed, key: string) =>
@@ -127,7 +131,7 @@ t.test('keys choose, sort, ask before a kill, and steer', async (t) => {
   t.match(after(firstView, 'r', 'y').action, { path: '/reload', takesTime: true })
   for (const key of ['r', '+', '-']) t.equal(after(firstView, key).action, undefined, key)
   const { view: typed } = press(firstView, 'r', kids)
-  t.equal(press(typed, 'y', kids).action, undefined, 'in the middle of a word')
+  t.equal(press(typed, 'y', kids).action, undefined, 'an immediate y is ignored')
   t.equal(after(firstView, 'q').quits, true)
   t.equal(after(firstView, 'h').view.showsHelp, true)
   t.equal(after(firstView, 'h', 'escape').view.showsHelp, false)
@@ -141,7 +145,7 @@ t.test('keys choose, sort, ask before a kill, and steer', async (t) => {
   )
 })
 
-t.test('numbers are short', async (t) => {
+t.test('ctl formatting: ages, sizes, sparklines and tables are compact', async (t) => {
   t.strictSame([0, 99_000, 100_000, 7.2e6, 2e8, 9e9].map(age), [
     '0s',
     '99s',
@@ -164,14 +168,14 @@ t.test('numbers are short', async (t) => {
   )
 })
 
-t.test('a kid that is blocked says since when', async (t) => {
+t.test('ctl kid: shows how long a kid has been blocked', async (t) => {
   const more = { connections: [], detachedConnections: [], ownMemory: 0, messages: undefined }
   const text = (changes: Partial<KidReport>) => kidText({ ...kid(1, changes), ...more }, now)
   t.match(text({ state: 'late', blockedSince: now - 12_000 }), /has been blocked for 12s\n$/)
   t.notMatch(text({}), 'event loop')
 })
 
-t.test('what is wrong stands in the first line', async (t) => {
+t.test('top: the main problem is in the first line', async (t) => {
   for (const [scene, wrong, where] of [
     ['errors', 'Requests are failing: POST /orders/*/pay', '502 POST /orders/*/pay, 840 in 14m'],
     ['machine', 'The machine is too busy', 'other programs are using the 4 CPU cores'],
@@ -183,6 +187,6 @@ t.test('what is wrong stands in the first line', async (t) => {
     const lines = draw(shown, firstView, { columns: 80, rows: 24, colour: false })
     t.match(lines[0], wrong)
     t.match(lines.join(' '), where)
-    t.ok(lines.filter((line) => /^ +4\d /.test(line)).length >= 4, 'kids have room too')
+    t.ok(lines.filter((line) => /^ +4\d /.test(line)).length >= 4, 'there is still room for kids')
   }
 })

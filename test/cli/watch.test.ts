@@ -1,4 +1,7 @@
-/** The command with `--watch`: which files it reloads for, and that programs do not notice how it knows them. */
+/**
+ * The CLI with `--watch`: which files trigger a reload, and that programs cannot see how their
+ * loads are tracked.
+ */
 
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -19,16 +22,16 @@ async function start(t: Test, files: Files, args: readonly string[]) {
   }
   write(files)
   const run = await serve(t, ['--watch', ...args], { cwd })
-  // It watches as soon as it is up, and that is what the answer shows.
+  // A response proves that the server is up, and therefore watching.
   await run.ask()
   let [reloads, failures] = [0, 0]
   return {
     cwd,
     run,
     write,
-    /** The files that have changed, as the log names them. */
+    /** The changed files, according to the log. */
     changed: () => run.lines(/ has changed$/).map((line) => line.slice(cwd.length + 1, -12)),
-    /** Settles when a change has caused a reload, and gives what is served then. */
+    /** Waits for the next reload and returns the server's response after it. */
     reloaded: async () => {
       await run.logged(/^reloaded: /, ++reloads)
       return run.ask()
@@ -37,7 +40,7 @@ async function start(t: Test, files: Files, args: readonly string[]) {
   }
 }
 
-/** What a program finds of the way in which Node.js reports files. */
+/** An expression that probes whether a program can see Node's file reporting mechanism. */
 const finds = `(() => {
   const { execFileSync } = require('node:child_process')
   const name = 'WATCH_REPORT_DEPENDENCIES'
@@ -48,7 +51,7 @@ const finds = `(() => {
 const answers = (word: string) => `export default (socket) => socket.end(${word})\n`
 const exportsWord = (word: string) => `exports.word = '${word}'`
 
-test('a server is reloaded for what its kids have loaded, for what was named, and for its configuration', async (t) => {
+test('--watch: reloads for files that kids loaded, for named paths, and for the configuration', async (t) => {
   const it = await start(
     t,
     {
@@ -81,7 +84,7 @@ test('a server is reloaded for what its kids have loaded, for what was named, an
   it.write({ 'other.json': 'newer', 'texts.json': 'new' })
   await it.reloaded()
 
-  t.comment('what is missing or wrong in new files can be mended there')
+  t.comment('fixing a missing or broken new file triggers a reload')
   it.write({ 'h.mjs': `import { word } from './lib/new/word.mjs'\n${answers('word')}` })
   await it.failed()
   it.write({ 'lib/new/word.mjs': 'export const word = (' })
@@ -101,7 +104,7 @@ test('a server is reloaded for what its kids have loaded, for what was named, an
   await it.reloaded()
   t.equal(await it.reloaded(), 'late')
 
-  t.comment('a package counts if it is linked from elsewhere')
+  t.comment('a linked package is watched')
   const [own, linked] = ['node_modules/own/index.js', 'packages/linked/index.js']
   it.write({ [linked]: exportsWord('b'), [own]: exportsWord('a') })
   symlinkSync('../packages/linked', join(it.cwd, 'node_modules/linked'))
@@ -122,7 +125,7 @@ test('a server is reloaded for what its kids have loaded, for what was named, an
   await it.run.stop(t)
 })
 
-test('a program that listens by itself keeps its own process.send', async (t) => {
+test('--watch: a program that listens by itself keeps its own process.send', async (t) => {
   const program = `const { word } = require('./word.cjs')
     require('node:net').createServer((socket) => socket.end(word + ${finds})).listen(0)`
   const files = { 's.cjs': program, 'word.cjs': exportsWord('one') }

@@ -1,4 +1,7 @@
-/** What NODE_OPTIONS loads runs in kids, and no more in the parent, which keeps its pid and all that it has inherited. */
+/**
+ * Code that NODE_OPTIONS preloads runs in the kids but not in the parent, which keeps its pid and
+ * its inherited descriptors.
+ */
 
 import { once } from 'node:events'
 import { openSync, readlinkSync, writeFileSync } from 'node:fs'
@@ -11,9 +14,9 @@ import { Run } from '../harness/run.js'
 
 const skip = process.platform !== 'linux' && 'only Linux can do that'
 
-/** An exporter, as tracers have one: each process that loads it listens at a socket of its own. */
+/** Simulates a tracer's exporter: each process that loads it listens on its own socket. */
 function exporter(t: Test) {
-  // The path of a socket is short.
+  // Socket paths must be short.
   const cwd = shortDirectory(t)
   writeFileSync(
     join(cwd, 'tracer.cjs'),
@@ -36,7 +39,7 @@ function exporter(t: Test) {
   return { cwd, options, isLoaded }
 }
 
-test('a tracer runs in kids, also after a reload and an upgrade, and not in parents', {
+test('NODE_OPTIONS: a tracer runs in kids but not in parents, also after a reload and an upgrade', {
   skip,
 }, async (t) => {
   const { cwd, options, isLoaded } = exporter(t)
@@ -47,16 +50,20 @@ test('a tracer runs in kids, also after a reload and an upgrade, and not in pare
   const run = new Run(t, ['--handler', 'h.cjs', '--kids', '1', '--listen', 'fd:9'], {
     cwd,
     env: { NODE_OPTIONS: options },
-    // Node.js has its own descriptors before and behind them.
+    // Node's own descriptors will be both below and above these numbers.
     inherits: { 9: fd, 12: lock },
   })
-  // Clients must not come to this process.
+  // Close our copy, so that this process accepts no clients.
   listening.close()
   t.equal((await run.ready()).pid, run.pid)
-  t.equal(readlinkSync(`/proc/${run.pid}/fd/12`), join(cwd, 'lock'), 'it still has the lock')
+  t.equal(
+    readlinkSync(`/proc/${run.pid}/fd/12`),
+    join(cwd, 'lock'),
+    'the parent keeps the inherited lock file',
+  )
   const asksKid = async (parent: number) => {
     t.equal(await isLoaded(parent), false, 'not in the parent')
-    await until(() => offspring(parent).length === 1, 'the kid before to end')
+    await until(() => offspring(parent).length === 1, 'the previous kid to exit')
     t.equal(await isLoaded(offspring(parent)[0] as number), true, 'in the kid')
     t.equal(await run.ask(), options)
   }
@@ -73,7 +80,9 @@ test('a tracer runs in kids, also after a reload and an upgrade, and not in pare
   t.equal(await run.end(t), 0)
 })
 
-test('the servers of one file still hear each other', { skip }, async (t) => {
+test('NODE_OPTIONS: several servers keep their IPC channel across the re-exec', {
+  skip,
+}, async (t) => {
   const { cwd, options } = exporter(t)
   const server = { handler: 'h.cjs', kids: 1, listen: '127.0.0.1:0' }
   const servers = ['web', 'api'].map((name) => ({ ...server, name }))

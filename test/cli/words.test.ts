@@ -1,4 +1,7 @@
-/** What people type first: words of other process managers, and options with, without and before values. */
+/**
+ * Argument normalization: commands and flags of other process managers, and options with and
+ * without values.
+ */
 
 import { test } from 'tap'
 import { flagName } from '../../src/cli/flag-names.js'
@@ -9,7 +12,7 @@ import { printed } from '../harness/run.js'
 
 const cwd = '/nonexistent'
 
-test('each option stands before another as its place for a value says', async (t) => {
+test('normalizeArgs: each option without a value behaves as its placeholder specifies', async (t) => {
   for (const name of textNames) {
     const flag = flagName(name)
     const { placeholder = '' } = rowOf(name).kind
@@ -23,7 +26,7 @@ test('each option stands before another as its place for a value says', async (t
   }
 })
 
-test('words of other process managers have the meaning that they have there', async (t) => {
+test('normalizeArgs: commands and flags of other process managers keep their meaning', async (t) => {
   for (const [typed, meant] of [
     ['status', 'ctl status'],
     ['reload', 'ctl reload'],
@@ -59,7 +62,7 @@ test('words of other process managers have the meaning that they have there', as
 })
 
 for (const word of ['rollback', 'promote']) {
-  test(`${word} is a command only where Node.js finds no program of that name`, async (t) => {
+  test(`normalizeArgs: ${word} is a command only if no program has that name`, async (t) => {
     t.strictSame(putRight([word, '--pid', '1'], cwd), ['ctl', word, '--pid', '1'])
     for (const files of [{ [word]: '' }, { [`${word}.js`]: '' }, { [word]: { 'index.js': '' } }]) {
       t.strictSame(putRight([word], t.testdir(files)), [word])
@@ -67,7 +70,7 @@ for (const word of ['rollback', 'promote']) {
   })
 }
 
-test('a command is meant also where a program has its name, and a program where a command has nearly its name', async (t) => {
+test('normalizeArgs: a command wins over a file of the same name, and a file over a similar command', async (t) => {
   const program = 'process.exit()'
   const names = ['status', 'stop', 'reload', 'restart', 'ls', 'top']
   const files = Object.fromEntries(names.map((name) => [name, program]))
@@ -94,7 +97,7 @@ test('a command is meant also where a program has its name, and a program where 
   }
 })
 
-test('an option whose value may be missing leaves the program alone', async (t) => {
+test('normalizeArgs: an optional value does not swallow the program', async (t) => {
   const there = t.testdir({ 'server.js': '' })
   for (const flag of ['--inspect-kids', '--preload', '--upgrade']) {
     t.strictSame(putRight([flag, 'server.js'], there), [`${flag}=on`, 'server.js'])
@@ -102,7 +105,7 @@ test('an option whose value may be missing leaves the program alone', async (t) 
   t.strictSame(putRight(['--inspect-kids', '9300'], there), ['--inspect-kids', '9300'])
 })
 
-test('flags of Node.js are for the kids, and take the next word only if Node.js does', async (t) => {
+test('normalizeArgs: Node.js flags go to the kids, and take the next argument only if Node.js does', async (t) => {
   for (const [typed, flags, program] of [
     ['--enable-source-maps server.js --a', ['--enable-source-maps'], 'server.js --a'],
     ['-r dotenv/config server.js', ['-r', 'dotenv/config'], 'server.js'],
@@ -110,12 +113,16 @@ test('flags of Node.js are for the kids, and take the next word only if Node.js 
     ['--max-old-space-size=99 c.js', ['--max-old-space-size=99'], 'c.js'],
     ['--max_old_space_size=99 c.js', ['--max_old_space_size=99'], 'c.js'],
     ['-C dev --no-warnings c.js', ['-C', 'dev', '--no-warnings'], 'c.js'],
-    // Node.js refuses these in NODE_OPTIONS.
+    // Node.js does not allow these in NODE_OPTIONS.
     ['--stack-size=900 --v8-pool-size 2 c.js', ['--stack-size=900', '--v8-pool-size', '2'], 'c.js'],
   ] as const) {
     const meant = [...flags.map((word) => `--node-args=${word}`), ...program.split(' ')]
     t.strictSame(putRight(typed.split(' '), cwd), meant, typed)
-    t.strictSame(putRight(meant, cwd), meant, 'the servers of one file are started with it again')
+    t.strictSame(
+      putRight(meant, cwd),
+      meant,
+      'normalizing is idempotent, which several servers rely on',
+    )
   }
   t.throws(() => putRight(['--import'], cwd), { message: '--import requires a value' })
   t.throws(() => putRight(['-r', '--kids', '2'], cwd), { message: '-r requires a value' })
@@ -125,7 +132,7 @@ test('flags of Node.js are for the kids, and take the next word only if Node.js 
   t.strictSame(putRight(['--no-such=1', 'c.js'], cwd), ['--no-such=1', 'c.js'])
 })
 
-test('shells complete the commands that people type every day', async (t) => {
+test('completion: every shell completes the common commands', async (t) => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     const script = await printed(t, ['completion', shell])
     t.match(script, /'status reload stop rollback promote ctl top list /, shell)
