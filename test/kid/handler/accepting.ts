@@ -1,4 +1,7 @@
-/** Accepts as a kid does, in the process of the test: a listener, and each connection served by a handler of sockets. */
+/**
+ * Test helper that accepts like a kid, but in the test process, and serves each connection with a
+ * socket handler.
+ */
 
 import type { Test } from 'tap'
 import {
@@ -14,24 +17,23 @@ import { openListener } from '../../../src/system/sockets/new-listener.js'
 import { Watch } from '../../../src/system/watch.js'
 
 export interface Accepting {
-  /** Where it listens. */
+  /** The listener's address. */
   readonly address: { readonly port?: number; readonly path?: string }
-  /** Connections in the order in which they came. */
+  /** Connections in the order of their arrival. */
   readonly connections: SocketConnection[]
-  /** What was told at level debug. */
+  /** Messages logged at debug level. */
   readonly told: string[]
 }
 
-/** What a test wants of it. */
 export interface AcceptingOptions {
   readonly kid: (fd: number) => Kid
   readonly handler: Handler
   readonly halfOpen: HalfOpen
-  /** Told how each connection goes. */
+  /** Creates the event callbacks for each connection. */
   readonly ears: () => HeldEvents
 }
 
-/** A connection may end more than once for its kid, and is complete when it has closed. Here each is told once. */
+/** Deduplicates events as the kid does: each is passed on once, and `closed` implies `complete`. */
 function asKid(told: HeldEvents): HeldEvents {
   let isComplete = false
   let hasClosed = false

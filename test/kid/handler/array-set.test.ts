@@ -1,4 +1,4 @@
-/** An ArraySet behaves as a Set does, and keeps nothing of those that have left it. */
+/** ArraySet behaves like a Set, and retains nothing of deleted members. */
 
 import { getHeapSpaceStatistics } from 'node:v8'
 import t from 'tap'
@@ -6,7 +6,7 @@ import { ArraySet } from '../../../src/kid/kernel/handler/array-set.js'
 import fc from '../../fast-check.js'
 import { collect } from '../../system/observe.js'
 
-t.test('it has the members of a Set, in the same order', async (t) => {
+t.test('ArraySet: has the same members as a Set, in the same order', async (t) => {
   const members = Array.from({ length: 60 }, (_, number) => ({ number }))
   const change = fc.record({
     how: fc.constantFrom('add', 'add', 'delete', 'delete', 'clear?'),
@@ -38,7 +38,7 @@ t.test('it has the members of a Set, in the same order', async (t) => {
   t.pass()
 })
 
-t.test('members may leave and come while the roll is read', async (t) => {
+t.test('ArraySet: members can be added and deleted during iteration', async (t) => {
   const [a, b, c, d] = [{ a: 1 }, { b: 1 }, { c: 1 }, { d: 1 }]
   const roll = new ArraySet<object>()
   for (const member of [a, b, c]) roll.add(member)
@@ -53,7 +53,10 @@ t.test('members may leave and come while the roll is read', async (t) => {
   t.strictSame([...roll], [d])
 })
 
-/** By how many bytes the old generation grows while 20,000 objects of 1 kB come and go, after a major collection. */
+/**
+ * Bytes by which the old generation grows after a major GC, while 20,000 objects of 1 kB are added
+ * and deleted.
+ */
 function growth(crowd: ArraySet<object>): number {
   const present: object[] = []
   const change = (times: number) => {
@@ -76,12 +79,12 @@ function oldGeneration(): number {
   return space?.space_used_size ?? Number.NaN
 }
 
-t.test('those that have left do not get old', async (t) => {
+t.test('ArraySet: deleted members are not promoted to the old generation', async (t) => {
   const grown = growth(new ArraySet())
   t.ok(grown < 2e6, `${grown} bytes`)
 })
 
-t.test('a million that have come and gone leave no places behind', async (t) => {
+t.test('ArraySet: a million adds and deletes do not grow the array', async (t) => {
   const crowd = new ArraySet<object>()
   const stays = {}
   crowd.add(stays)

@@ -1,4 +1,4 @@
-/** The sockets that handlers get: as Node.js makes them, but for the stack of a reset. */
+/** ConnectionSocket behaves like a plain net.Socket, except for the stack of a reset error. */
 
 import { once } from 'node:events'
 import { openSync } from 'node:fs'
@@ -10,11 +10,11 @@ import { close } from '../../../src/system/descriptors.js'
 import { soon } from '../../system/observe.js'
 import { connection } from '../../system/sockets.js'
 
-t.test('a socket is what Node.js makes of the same descriptor', async (t) => {
+t.test('ConnectionSocket: has the same properties as a net.Socket on a descriptor', async (t) => {
   const { fd } = await connection(t)
   const ours = new ConnectionSocket(fd)
   const plain = new Socket({ fd: (await connection(t)).fd, readable: true, writable: true })
-  t.ok(ours instanceof Socket, 'what handlers ask for')
+  t.ok(ours instanceof Socket, 'is an instance of net.Socket')
   const told = (socket: Socket) => ({
     allowHalfOpen: socket.allowHalfOpen,
     readable: socket.readable,
@@ -34,7 +34,7 @@ t.test('a socket is what Node.js makes of the same descriptor', async (t) => {
   await soon(Promise.all([ours, plain].map((socket) => once(socket, 'close'))))
 })
 
-t.test('it ends when its client does, having served it', async (t) => {
+t.test('ConnectionSocket: serves its client and closes when the client ends', async (t) => {
   const { fd, theirs } = await connection(t)
   const ours = new ConnectionSocket(fd)
   ours.on('data', (data) => ours.write(`${data}!`))
@@ -45,7 +45,7 @@ t.test('it ends when its client does, having served it', async (t) => {
   t.strictSame(await soon(closed), [false], 'without an error')
 })
 
-t.test('a reset is told with all that Node.js tells, and a stack of one line', async (t) => {
+t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack', async (t) => {
   const { fd, theirs } = await connection(t)
   const ours = new ConnectionSocket(fd)
   const failed = once(ours, 'error')
@@ -59,7 +59,7 @@ t.test('a reset is told with all that Node.js tells, and a stack of one line', a
   t.equal(await soon(closed), true)
 })
 
-t.test('any other error keeps its stack', async (t) => {
+t.test('ConnectionSocket: other errors keep their stack', async (t) => {
   const [errno, code] = [-constants.errno.ECONNRESET, 'ECONNRESET']
   for (const told of [
     { errno: -constants.errno.EISDIR, code: 'EISDIR', syscall: 'read' },
@@ -77,16 +77,20 @@ t.test('any other error keeps its stack', async (t) => {
   }
 })
 
-t.test('destroy passes on whatever it is given', async (t) => {
+t.test('ConnectionSocket: destroy() forwards all its arguments', async (t) => {
   const { fd } = await connection(t)
   const ours = new ConnectionSocket(fd)
   await soon(new Promise((resolve) => Reflect.apply(ours.destroy, ours, [null, resolve])))
-  t.ok(ours.destroyed, 'and Node.js called back')
+  t.ok(ours.destroyed, 'the socket is destroyed when the callback runs')
 })
 
-t.test('a descriptor that is no socket is refused', async (t) => {
+t.test('ConnectionSocket: throws for a descriptor that is not a socket', async (t) => {
   const file = openSync('/dev/null', 'r')
   t.throws(() => new ConnectionSocket(file), { code: 'ERR_INVALID_FD_TYPE' })
   close(file)
-  t.throws(() => new ConnectionSocket(file), { code: 'ERR_INVALID_FD_TYPE' }, 'nor a closed one')
+  t.throws(
+    () => new ConnectionSocket(file),
+    { code: 'ERR_INVALID_FD_TYPE' },
+    'also throws for a closed descriptor',
+  )
 })

@@ -1,4 +1,4 @@
-/** A slow but steady upload is taken, and one that drips is cut: in each protocol, with a limit short enough for a test. */
+/** In each protocol, a slow but steady upload succeeds and a trickling one times out. */
 
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -25,7 +25,7 @@ const rate = 500
 const pem = readFileSync(fixture('listening/localhost.pem'))
 const secret = { key: pem, cert: pem }
 
-/** How a client sends its body: `piece` bytes every 50 ms. Each needs longer than `requestTimeout`. */
+/** Upload patterns: `piece` bytes every 50 ms. Both take longer than `requestTimeout`. */
 const steady = { piece: 200, pieces: 20 }
 const dripping = { piece: 1, pieces: 200 }
 type Way = typeof steady
@@ -40,7 +40,7 @@ function byHttp(server: unknown): Handler {
   return (socket, kid) => attached.begin(socket, kid)
 }
 
-/** Sends a body piece by piece, until it is whole or the stream has closed. */
+/** Sends the body in pieces until it is complete or the stream closes. */
 function sendSlowly(stream: Writable, { piece, pieces }: Way): void {
   let left = pieces
   const timer = setInterval(() => {
@@ -50,7 +50,7 @@ function sendSlowly(stream: Writable, { piece, pieces }: Way): void {
   stream.once('close', () => clearInterval(timer))
 }
 
-/** Returns the first bytes of the answer. */
+/** Uploads over a socket and returns the first bytes of the response. */
 async function askBy(socket: Socket, head: string, way: Way): Promise<string> {
   socket.on('error', () => {}).write(head)
   sendSlowly(socket, way)
@@ -63,7 +63,7 @@ async function askByHttp2(port: number, way: Way): Promise<string> {
   const session = connectHttp2(`http://127.0.0.1:${port}`)
   const stream = session.request({ ':method': 'POST', ':path': '/' }).on('error', () => {})
   sendSlowly(stream, way)
-  // Without the end of the body, the app would not answer.
+  // The app responds only after the end of the body.
   setTimeout(() => stream.end(), 50 * (way.pieces + 1)).unref()
   const [headers] = await within(once(stream, 'response'), 'an answer')
   session.destroy()
@@ -106,7 +106,7 @@ const rows: Record<string, Row> = {
 }
 
 for (const [name, { handler, ask }] of Object.entries(rows)) {
-  t.test(`${name}: a steady upload is taken, and one that drips is cut`, async (t: Test) => {
+  t.test(`${name}: a steady upload succeeds, and a trickling one gets a 408`, async (t: Test) => {
     const { port } = await Serving.start(t, handler)
     const [taken, cut] = await Promise.all([ask(port, steady), ask(port, dripping)])
     t.match(taken, /200/)
@@ -114,7 +114,7 @@ for (const [name, { handler, ask }] of Object.entries(rows)) {
   })
 }
 
-t.test('a blocking handler of SCGI waits longer for a client that has sent much', async (t) => {
+t.test('blocking SCGI: received bytes extend the request timeout', async (t) => {
   const timeouts: number[] = []
   const connection = {
     set timeout(value: number) {
@@ -122,7 +122,7 @@ t.test('a blocking handler of SCGI waits longer for a client that has sent much'
     },
     read: () => Buffer.alloc(5_000),
   }
-  // The client has one of its 60 seconds left. Each piece is worth ten.
+  // One of the 60 seconds is left, and each chunk earns ten more.
   const since = performance.now() - 59_000
   const input = (limits = {}) =>
     new RequestInput(
@@ -135,7 +135,7 @@ t.test('a blocking handler of SCGI waits longer for a client that has sent much'
   t.equal(input().read().length, 15_000)
   t.strictSame(timeouts.splice(0).map(seconds), [1, 11, 21])
   input({ requestTimeout: 60_000 }).read()
-  t.strictSame(timeouts.map(seconds), [1, 1, 1], 'but not if the limit was given')
+  t.strictSame(timeouts.map(seconds), [1, 1, 1], 'an explicit requestTimeout is not extended')
 })
 
 const seconds = (milliseconds: number) => Math.ceil(milliseconds / 1_000)

@@ -1,11 +1,11 @@
-/** How long a client may take for its request: by bytes and time alone. */
+/** The minimum upload rate, as a pure function of bytes and time. */
 
 import { test } from 'tap'
 import { begunAfter } from '../../../src/kid/kernel/handler/request-time.js'
 import { leastRate, requestLimits } from '../../../src/options/request-limits.js'
 import fc from '../../fast-check.js'
 
-test('a request counts as begun later for each byte that has come, but never in the future', async (t) => {
+test('minimum rate: received bytes move the start time forward, but never past now', async (t) => {
   const rows: [since: number, bytes: number, now: number, rate: number, begun: number][] = [
     [0, 0, 9_000, 500, 0],
     [0, 500, 9_000, 500, 1_000],
@@ -22,7 +22,10 @@ test('a request counts as begun later for each byte that has come, but never in 
 const { requestTimeout } = requestLimits
 const beat = 1_000
 
-/** When a client is cut that sends so many bytes after such pauses; undefined if it is not. It is looked at once a beat. */
+/**
+ * When a client that sends these pieces times out, checked once per tick; undefined if it never
+ * does.
+ */
 function cutAt(pieces: readonly { pause: number; bytes: number }[]): number | undefined {
   let since = 0
   let came = 0
@@ -40,7 +43,7 @@ function cutAt(pieces: readonly { pause: number; bytes: number }[]): number | un
   return undefined
 }
 
-test('a client that keeps to the rate is never cut', async () => {
+test('minimum rate: a client that keeps up the rate never times out', async () => {
   const pieces = fc.array(
     fc.record({
       pause: fc.integer({ min: 1, max: requestTimeout - 2 * beat }),
@@ -59,7 +62,7 @@ test('a client that keeps to the rate is never cut', async () => {
   )
 })
 
-test('a client below the rate is cut within a bound, however much it has sent before', async () => {
+test('minimum rate: a slower client times out in bounded time, whatever it sent before', async () => {
   const slow = fc.record({
     before: fc.integer({ min: 0, max: 1e9 }),
     pause: fc.integer({ min: 1, max: 10_000 }),

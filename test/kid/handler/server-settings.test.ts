@@ -1,18 +1,18 @@
-/** What a program has set for its server holds for the server's connections. */
+/** The options of a program's server apply to the connections that the kid accepts for it. */
 
 import { Server } from 'node:net'
 import { test } from 'tap'
 import type { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import { admit, socketSettingsOf } from '../../../src/features/handlers/sockets/server-settings.js'
 
-test('a connection over maxConnections is dropped, and the server hears of it', async (t) => {
+test('maxConnections: an excess connection is dropped and the server emits drop', async (t) => {
   const server = new Server()
   const dropped: unknown[] = []
   server.on('drop', (data) => dropped.push(data?.remotePort))
   const socket = { remotePort: 7, destroyed: false, destroy: () => dropped.push('destroyed') }
   const isAdmitted = (connections: number) =>
     admit(server, connections, socket as unknown as ConnectionSocket)
-  t.ok(isAdmitted(1_000), 'there is no limit')
+  t.ok(isAdmitted(1_000), 'unlimited by default')
   server.maxConnections = 2
   t.ok(isAdmitted(1))
   t.strictSame(dropped, [])
@@ -20,7 +20,7 @@ test('a connection over maxConnections is dropped, and the server hears of it', 
   t.strictSame(dropped, [7, 'destroyed'])
 })
 
-test('sockets are made specially only if the server wants that', async (t) => {
+test('socketSettingsOf: returns options only if the server has non-default ones', async (t) => {
   t.equal(socketSettingsOf(new Server()), undefined)
   const special = new Server({ pauseOnConnect: true, highWaterMark: 1_000 })
   t.strictSame(socketSettingsOf(special), { pauseOnCreate: true, highWaterMark: 1_000 })

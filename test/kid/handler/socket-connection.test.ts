@@ -1,4 +1,4 @@
-/** How connections end: whatever the handler forgot, no later than its client, and with all that was written. */
+/** How SocketConnection closes: even if the handler forgets to, and without losing written data. */
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -16,7 +16,7 @@ import { pass, until, within } from '../../harness/processes.js'
 import { anyPath, anyPort } from '../../system/sockets.js'
 import { startAccepting } from './accepting.js'
 
-/** What became of the connections of a test. */
+/** The test server, with counters for its connections. */
 type Stage = Awaited<ReturnType<typeof stage>>
 
 class Client {
@@ -68,7 +68,7 @@ async function stage(
     connections,
     told,
     failures,
-    /** A client, which reads all that comes. */
+    /** Connects a client that reads everything. */
     client: () => {
       const client = new Client(address)
       clients.push(client)
@@ -82,15 +82,15 @@ async function stage(
   return now
 }
 
-/** Looks at all connections, as a kid does from time to time, until `done`. */
+/** Polls all connections, as a kid does periodically, until `done`. */
 function lookUntil({ connections }: Stage, done: () => boolean): Promise<void> {
   return until(() => {
     for (const connection of connections) connection.look()
     return done()
-  }, 'it to be found')
+  }, 'the poll to notice')
 }
 
-/** Each ends its side some way, and reads nothing. */
+/** Handlers that end their side in different ways, and leave input unread. */
 const answers: Record<string, Handler> = {
   'at once': (socket) => void socket.end('bye'),
   'at a Unix socket': (socket) => void socket.end('bye'),
@@ -118,60 +118,63 @@ const answers: Record<string, Handler> = {
 }
 
 for (const [how, handler] of Object.entries(answers)) {
-  t.test(`a handler that answers ${how} is done with a client that says more`, async (t) => {
+  t.test(`a handler that responds ${how} completes while its client keeps sending`, async (t) => {
     const now = await stage(t, handler, 'auto', how.includes('Unix') ? anyPath(t) : anyPort)
     const client = now.client()
     client.socket.write('hello')
-    await within(client.ended, 'the answer')
+    await within(client.ended, 'the response')
     t.equal(client.text, 'bye')
     t.equal(client.error, undefined, 'no reset')
-    // The client has not even ended its side.
-    await until(() => now.complete === 1, 'it to be complete')
-    t.equal(now.closed, 0, 'while what comes is dropped')
+    // The client has not sent its FIN yet.
+    await until(() => now.complete === 1, 'the connection to complete')
+    t.equal(now.closed, 0, 'the socket lingers and discards input')
     client.socket.write('more')
     client.socket.end()
-    await until(() => now.closed === 1, 'it to close')
+    await until(() => now.closed === 1, 'the connection to close')
   })
 }
 
-t.test('the kid waits a limited time for a client that stays', async (t) => {
+t.test('lingering close: times out if the client never closes', async (t) => {
   const now = await stage(t, (socket) => void socket.end('bye'))
   const client = now.client()
   client.socket.write('hello')
   const began = performance.now()
-  await until(() => now.closed === 1, 'it to close')
+  await until(() => now.closed === 1, 'the connection to close')
   const took = performance.now() - began
   t.ok(took > LINGER_TIME - 50 && took < LINGER_TIME + 10_000, `${took.toFixed()} ms`)
   t.equal(client.text, 'bye')
 })
 
-t.test('the kid reads a limited amount from a client that keeps sending', async (t) => {
+t.test('lingering close: reads a bounded amount from a client that keeps sending', async (t) => {
   const now = await stage(t, (socket) => void socket.end('bye'))
   const client = now.client()
   const piece = Buffer.alloc(1_000_000)
   const more = () => client.socket.write(piece, (error) => error ?? more())
   more()
-  await until(() => now.closed === 1, 'it to close')
+  await until(() => now.closed === 1, 'the connection to close')
   const bytesRead = now.connections[0]?.socket.bytesRead ?? Number.NaN
   t.ok(bytesRead <= LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
 })
 
-t.test('while the answer is on its way, what comes is read no longer than that', async (t) => {
-  const large = Buffer.alloc(8_000_000)
-  const now = await stage(t, (socket) => void socket.end(large))
-  const client = now.client()
-  client.socket.pause()
-  const more = () => client.socket.write('x', (error) => error ?? setImmediate(more))
-  more()
-  await until(() => now.connections[0]?.socket.isPaused() === true, 'reading to end')
-  t.equal(now.complete, 0, 'it is not complete')
-  t.ok((now.connections[0]?.socket.writableLength ?? 0) > 0)
-  client.socket.resume()
-  await within(client.ended, 'all of it')
-  t.equal(client.text.length, large.length)
-})
+t.test(
+  'lingering close: stops reading at the timeout while the response is still being sent',
+  async (t) => {
+    const large = Buffer.alloc(8_000_000)
+    const now = await stage(t, (socket) => void socket.end(large))
+    const client = now.client()
+    client.socket.pause()
+    const more = () => client.socket.write('x', (error) => error ?? setImmediate(more))
+    more()
+    await until(() => now.connections[0]?.socket.isPaused() === true, 'reading to stop')
+    t.equal(now.complete, 0, 'the connection is not complete yet')
+    t.ok((now.connections[0]?.socket.writableLength ?? 0) > 0)
+    client.socket.resume()
+    await within(client.ended, 'the whole response')
+    t.equal(client.text.length, large.length)
+  },
+)
 
-t.test('if many connections linger, the oldest closes first', async (t) => {
+t.test('lingering close: the oldest socket closes first when there are too many', async (t) => {
   const order: number[] = []
   let begun = 0
   const now = await stage(t, (socket) => {
@@ -182,16 +185,16 @@ t.test('if many connections linger, the oldest closes first', async (t) => {
   for (let i = 0; i <= LINGER_MOST; i++) {
     const client = now.client()
     client.socket.write('hello')
-    await within(client.ended, 'the answer')
+    await within(client.ended, 'the response')
   }
-  await until(() => order.length > 0, 'one to close')
-  // On a busy machine several may be over their time at once. libuv then tells of the last one first.
+  await until(() => order.length > 0, 'a socket to close')
+  // On a loaded machine several may expire at once, and libuv then reports the last one first.
   const closed = [...order].sort((a, b) => a - b)
-  t.strictSame(closed, [...closed.keys()], 'the first, or the first few')
+  t.strictSame(closed, [...closed.keys()], 'only the oldest sockets have closed')
   t.ok(now.connections[0]?.socket.destroyed)
 })
 
-t.test('a handler that reads later on purpose gets all that was sent', async (t) => {
+t.test('a handler that delays reading still gets all data', async (t) => {
   let bytes = 0
   const now = await stage(t, async (socket) => {
     socket.pause()
@@ -201,33 +204,30 @@ t.test('a handler that reads later on purpose gets all that was sent', async (t)
   })
   const client = now.client()
   client.socket.end(Buffer.alloc(3_000_000))
-  await within(client.ended, 'the answer')
+  await within(client.ended, 'the response')
   t.equal(client.text, 'got 3000000')
 })
 
-t.test(
-  'a handler that reads after it has ended its side goes on until its client ends',
-  async (t) => {
-    let bytes = 0
-    const now = await stage(t, (socket) => {
-      socket.on('data', (piece) => {
-        bytes += piece.length
-      })
-      socket.end('send it')
+t.test('a handler that reads after end() stays active until the client ends', async (t) => {
+  let bytes = 0
+  const now = await stage(t, (socket) => {
+    socket.on('data', (piece) => {
+      bytes += piece.length
     })
-    const client = now.client()
-    await within(client.ended, 'the word')
-    client.socket.write(Buffer.alloc(100_000))
-    await until(() => bytes === 100_000, 'what was sent')
-    t.equal(now.complete, 0, 'it is at work')
-    client.socket.end(Buffer.alloc(100_000))
-    await until(() => now.closed === 1, 'it to close')
-    t.equal(bytes, 200_000)
-  },
-)
+    socket.end('send it')
+  })
+  const client = now.client()
+  await within(client.ended, 'the prompt')
+  client.socket.write(Buffer.alloc(100_000))
+  await until(() => bytes === 100_000, 'the data to arrive')
+  t.equal(now.complete, 0, 'the connection is still active')
+  client.socket.end(Buffer.alloc(100_000))
+  await until(() => now.closed === 1, 'the connection to close')
+  t.equal(bytes, 200_000)
+})
 
-t.test('what the end of a client means', async (t) => {
-  // Reads to the end and answers a moment later.
+t.test('halfOpen: each mode decides whether a late response survives a half-close', async (t) => {
+  // Reads to EOF and responds a moment later.
   const query: Handler = async (socket) => {
     for await (const _ of socket.iterator({ destroyOnReturn: false }));
     await pass(20)
@@ -245,13 +245,13 @@ t.test('what the end of a client means', async (t) => {
     source.pipe(socket.resume())
     socket.once('end', () => setTimeout(() => source.end('piped'), 20))
   }
-  // It answers by events, and would wait for ever on a side that nobody ends.
+  // Waits for `close`, which would never come unless our side is ended for it.
   const waitsForClose: Handler = async (socket) => void (await once(socket.resume(), 'close'))
   const wanted: [Handler, HalfOpen, string][] = [
     [query, 'auto', 'late'],
     [query, 'on', 'late'],
     [query, 'off', ''],
-    // As in plain Node.js, which ends its side with the client's.
+    // As in plain Node.js, our side ends with the client's.
     [byEvents, 'auto', ''],
     [byEvents, 'on', 'late'],
     [echo, 'auto', 'hello'],
@@ -266,13 +266,16 @@ t.test('what the end of a client means', async (t) => {
     await within(client.ended, `the end: ${halfOpen}`)
     t.equal(client.text, answer, halfOpen)
     if (handler === byEvents && answer === '') {
-      await until(() => /: a response was lost: /.test(now.told[0] ?? ''), 'the loss to be told')
+      await until(
+        () => /: a response was lost: /.test(now.told[0] ?? ''),
+        'the lost response to be logged',
+      )
     }
-    await until(() => now.closed === 1, 'it to close')
+    await until(() => now.closed === 1, 'the connection to close')
   }
 })
 
-t.test('the reset of a client is noticed although the handler does not read', async (t) => {
+t.test('a client reset is detected although the handler does not read', async (t) => {
   const full = Buffer.alloc(1_000_000)
   const now = await stage(t, async (socket) => {
     socket.pause()
@@ -280,45 +283,45 @@ t.test('the reset of a client is noticed although the handler does not read', as
   })
   const client = now.client()
   client.socket.write(full)
-  await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'it to be full')
+  await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'the read buffer to fill')
   client.socket.resetAndDestroy()
   await lookUntil(now, () => now.closed === 1)
   t.ok(now.gone > 0)
 })
 
-t.test(
-  'whoever reads what a client sent before it has reset is not cut short at once',
-  async (t) => {
-    const now = await stage(t, async (socket) => {
-      socket.on('data', () => {}).pause()
-      await once(socket, 'close')
-    })
-    const client = now.client()
-    client.socket.write(Buffer.alloc(1_000_000))
-    await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'it to be full')
-    client.socket.resetAndDestroy()
-    await lookUntil(now, () => now.gone > 0)
-    t.notOk(now.connections[0]?.socket.destroyed)
-    now.connections[0]?.socket.resume()
-    await until(() => now.closed === 1, 'it to close')
-  },
-)
-
-t.test('a handler that waits for words that never come is not waited for', async (t) => {
+t.test('after a client reset, a paused reader is not closed immediately', async (t) => {
   const now = await stage(t, async (socket) => {
-    await once(socket, 'data')
-    socket.end('never')
+    socket.on('data', () => {}).pause()
+    await once(socket, 'close')
   })
-  // As health checks do.
-  const checks = [now.client(), now.client()]
-  checks[0]?.socket.end()
-  await until(() => now.connections.length === 2, 'both')
-  checks[1]?.socket.resetAndDestroy()
-  await lookUntil(now, () => now.closed === 2)
+  const client = now.client()
+  client.socket.write(Buffer.alloc(1_000_000))
+  await until(() => (now.connections[0]?.socket.readableLength ?? 0) > 0, 'the read buffer to fill')
+  client.socket.resetAndDestroy()
+  await lookUntil(now, () => now.gone > 0)
+  t.notOk(now.connections[0]?.socket.destroyed)
+  now.connections[0]?.socket.resume()
+  await until(() => now.closed === 1, 'the connection to close')
 })
 
 t.test(
-  'an error ends nothing but its connection, and is told if nobody listens for it',
+  'a handler that waits for data is released when the client closes without sending any',
+  async (t) => {
+    const now = await stage(t, async (socket) => {
+      await once(socket, 'data')
+      socket.end('never')
+    })
+    // Like health checks.
+    const checks = [now.client(), now.client()]
+    checks[0]?.socket.end()
+    await until(() => now.connections.length === 2, 'both connections')
+    checks[1]?.socket.resetAndDestroy()
+    await lookUntil(now, () => now.closed === 2)
+  },
+)
+
+t.test(
+  'a socket error closes only its connection, and is logged if it has no listener',
   async (t) => {
     for (const listens of [false, true]) {
       const heard: string[] = []
@@ -328,14 +331,14 @@ t.test(
         socket.destroy(new Error('on purpose'))
       })
       now.client()
-      await until(() => now.closed === 1, 'it to close')
+      await until(() => now.closed === 1, 'the connection to close')
       t.strictSame(heard, listens ? ['on purpose'] : [])
       t.strictSame(now.told, listens ? [] : ['the connection failed: on purpose'])
     }
   },
 )
 
-t.test('a handler that fails is told, and its connection closes', async (t) => {
+t.test('a failing handler is logged and its connection is closed', async (t) => {
   for (const handler of [
     () => {
       throw new Error('at once')
@@ -347,7 +350,7 @@ t.test('a handler that fails is told, and its connection closes', async (t) => {
   ]) {
     const now = await stage(t, handler)
     now.client()
-    await until(() => now.closed === 1, 'it to close')
+    await until(() => now.closed === 1, 'the connection to close')
     t.equal(now.complete, 1)
     t.equal(now.failures.length, 1)
   }

@@ -1,6 +1,6 @@
 /**
- * What a kid does with its slots, and what it tells its parent, as a table. That nobody waits beside a free slot, and that both sides
- * believe the same, is tried in every order: see test/explore.
+ * A table of scenarios for a kid's slot scheduler and the statuses it sends. test/explore checks
+ * the invariants in every event order: no work waits beside a free slot, and parent and kid agree.
  */
 
 import t from 'tap'
@@ -10,7 +10,7 @@ import type { Kid } from '../../../../src/tools/simulate/kid.js'
 import { settingsWith } from '../../../core/scene.js'
 import { type Guest, World } from '../../../explore/world.js'
 
-/** A kid whose parent is the test. */
+/** A simulated kid, with the test as its parent. */
 class Stage extends World {
   readonly guests: Guest[] = []
   #seq = 0
@@ -21,7 +21,10 @@ class Stage extends World {
     return guest
   }
 
-  /** Does one thing, as in `park 2`: of the second connection. Returns the lines that the kid writes, and whose requests begin. */
+  /**
+   * Performs one step, such as `park 2` for the second connection. Returns the kid's status lines
+   * and the requests that started.
+   */
   does(what: string, count: number): string {
     const kid = this.kids.get(1) as Kid
     const { world } = kid
@@ -60,7 +63,7 @@ class Stage extends World {
     return [...said, ...begins].join(', ')
   }
 
-  /** The turn of its event loop ends, and then so many milliseconds pass. */
+  /** Ends the event loop turn, then advances the clock. */
   #pass(world: Kid['world'], milliseconds: number): void {
     const end = () => {
       const all = world.immediates
@@ -79,146 +82,149 @@ class Stage extends World {
   }
 }
 
-/** Each story says what happens, and after a colon what comes of it. Without a colon it is nothing. */
+/**
+ * Each scenario is a list of steps. The text after a colon is the expected effect; a step without
+ * one has none.
+ */
 const rules: readonly (readonly [rule: string, settings: Partial<CoreSettings>, story: string])[] =
   [
     [
-      'a request has a free slot at once, and the parent hears of it within 2 ms',
+      'scheduler: a request takes a free slot at once, which is reported within 2 ms',
       { slots: 1 },
       'come 1; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; pass 2: resume 1 1',
     ],
     [
-      'what has come to nothing meanwhile is not told',
+      'scheduler: changes that cancel out before a report are not sent',
       { slots: 1 },
       'come 1; accept 1: accepted 1 1; park 1; ask 1: 1 begins; pass 2; park 1; pass 2: park 1 1; brief 1: 1 begins; pass 2',
     ],
     [
-      'unless its time begins again, because the parent limits it',
+      'scheduler: with connectionTimeout, a new request is reported to restart its timer',
       { slots: 1, connectionTimeout: 60_000 },
       'come 1; accept 1: accepted 1 1; park 1; ask 1: 1 begins; pass 2: park 1 1, resume 1 1',
     ],
     [
-      'or it had a label, which is of the request before',
+      'scheduler: a new request is reported if the previous one had a label',
       { slots: 1 },
       'come 1; accept 1: accepted 1 1; label 1: label 1 x; park 1; ask 1: 1 begins; pass 2: park 1 1, resume 1 1; park 1; ask 1: 1 begins; pass 2',
     ],
     [
-      'connections of one order are one line, and slots are freed before others are taken',
+      'scheduler: merges the lines of one order, and reports freed slots before taken ones',
       { slots: 4 },
       'come 4; accept 3: accepted 1 3; accept 1: accepted 2 1; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; park 3; end 4; pass 2: done 2 1, park 1 1, resume 1 1',
     ],
     [
-      'a parked connection ends as one of order 0, unless the parent believes it to be in a slot',
+      'scheduler: a parked connection ends with order 0, unless its park was never reported',
       { slots: 2 },
       'come 2; accept 2: accepted 1 2; park 1; pass 2: park 1 1; end 1; park 2; end 2; pass 2: done 0 1, done 1 1',
     ],
     [
-      'a connection that lives on without a slot has lines of its own',
+      'scheduler: a detached connection is reported with detach and ended',
       { slots: 1 },
       'come 1; accept 1: accepted 1 1; detach 1: detach 1 1; end 1: ended 1',
     ],
     [
-      'the parent hears at the end of the turn if nothing is left to do, otherwise later',
+      'scheduler: an ended connection is reported by the end of the turn',
       { slots: 8 },
       'come 2; accept 2: accepted 1 2; end 1; pass 0: done 1 1; pass 2; end 2; pass 0: done 1 1',
     ],
     [
-      'or if others wait for the slot',
+      'scheduler: a freed slot is reported in the same turn if the backlog is not empty',
       { slots: 1 },
       'come 1; accept 1: accepted 1 1; park 1; pass 0: park 1 1; pass 2; ask 1: 1 begins; pass 2: resume 1 1; come 1; park 1; pass 0: park 1 1',
     ],
     [
-      'requests that find no free slot have one in the order in which they came',
+      'scheduler: waiting requests get slots in FIFO order',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; pass 2: waiting 2; end 3: 1 begins; park 1: 2 begins; pass 2: done 3 1, resume 2 1, waiting 0',
     ],
     [
-      'one that waits no longer leaves its place to others',
+      'scheduler: a withdrawn request leaves the queue',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; park 1; pass 2: waiting 1; end 3: 2 begins; pass 2: done 3 1, resume 2 1, waiting 0',
     ],
     [
-      'several requests of one connection wait behind those of others, and each has a slot',
+      'scheduler: each request of a connection takes a slot, and queues behind other connections',
       { slots: 2 },
       'come 2; accept 2: accepted 1 2; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; ask 1: 1 begins; ask 1; ask 1; ask 2; park 1: 1 begins; park 1: 2 begins; park 1: 1 begins; park 1; park 2; pass 2',
     ],
     [
-      'the parent counts connections, so an order may find room beside them',
+      "scheduler: an order is served although one connection's requests fill all slots",
       { slots: 2 },
       'come 1; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; ask 1: 1 begins; come 1; accept 1: resume 1 1, accepted 2 1',
     ],
     [
-      'if the next slot is owed to an order, the rest of a connection waits',
+      "scheduler: a slot that is owed to an order does not go to a connection's next request",
       { slots: 1 },
       'come 2; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; ask 1; accept 1: resume 1 1, accepted 2 0; park 1; pass 2: park 1 1, waiting 1',
     ],
     [
-      'a connection that ends takes all its requests along',
+      'scheduler: a connection that ends releases all its requests',
       { slots: 2 },
       'come 2; accept 2: accepted 1 2; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; ask 1: 1 begins; ask 1; ask 2; end 1: 2 begins; pass 2: done 0 1, resume 1 1; ask 2: 2 begins; park 2; pass 2',
     ],
     [
-      'a request that has waited because the kid was busy is told as one that waits, for a moment',
+      'scheduler: a request that was delayed by a busy kid is briefly reported as waiting',
       { slots: 2 },
       'come 1; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; waited 1: waiting 1; pass 2: resume 1 1, waiting 0; ask 1: 1 begins; waited 1',
     ],
     [
-      'if connections wait in the backlog too, free slots go to either in turn',
+      'scheduler: free slots alternate between waiting requests and the backlog',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 9; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; pass 0: park 1 1; accept 1: accepted 4 1; end 4: 2 begins',
     ],
     [
-      'the slot for the backlog is given back after 5 ms, though its timer may come early',
+      'scheduler: a slot reserved for the backlog is released after 5 ms, even if its timer is early',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 1; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; pass 4: park 1 1; pass 1: 2 begins',
     ],
     [
-      'or at once if the order finds nobody any more',
+      'scheduler: a reserved slot is released at once if the order finds an empty backlog',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 1; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; go 1; accept 1: park 1 1, accepted 4 0, 2 begins',
     ],
     [
-      'an order that found no free slot is owed the next one',
+      'scheduler: an order that found no free slot is owed the next one',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; accept 1: accepted 3 0; ask 1; end 2; pass 0: done 2 1, waiting 1; accept 1: accepted 4 1; end 3: 1 begins',
     ],
     [
-      'what is owed is forgotten if nobody waits there any more',
+      'scheduler: an owed slot is forgotten once the backlog is empty',
       { slots: 1 },
       'come 2; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; accept 1: accepted 3 0; end 2; pass 2: done 2 1; ask 1: 1 begins; pass 2: resume 1 1; park 1; pass 2: park 1 1; come 1; ask 1: 1 begins',
     ],
     [
-      'it is also owed one that no request waits for',
+      'scheduler: an owed slot is kept from a request that arrives after it became free',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; accept 1: accepted 3 0; end 2; pass 2: done 2 1; ask 1; accept 1: waiting 1, accepted 4 1; end 3: 1 begins',
     ],
     [
-      'a standing order is answered with the report of a free slot, until it is used up',
+      'scheduler: a standing order is answered with each freed slot until it is used up',
       { slots: 1 },
       'come 5; accept 1: accepted 1 1; next 2; end 1; pass 0: done 1 1, accepted 2 1; end 2; pass 0: done 2 1, accepted 2 1; end 3; pass 0: done 2 1',
     ],
     [
-      'one that finds less than there are slots says that this was all',
+      'scheduler: a standing order that empties the backlog ends with accepted 0',
       { slots: 3 },
       'come 1; next 5: accepted 1 1, accepted 1 0',
     ],
     [
-      'an order that finds less than it asks for has one answer',
+      'scheduler: a partly filled order gets a single answer',
       { slots: 3 },
       'come 1; accept 3: accepted 1 1',
     ],
     [
-      'a kid that leaves answers its orders with 0',
+      'scheduler: a draining kid answers orders with 0',
       { slots: 1 },
       'come 1; accept 1: accepted 1 1; next 1; leave 0: accepted 2 0; come 1; end 1; accept 1: done 1 1, accepted 3 0',
     ],
     [
-      'and keeps no slot for the backlog',
+      'scheduler: a draining kid reserves no slot for the backlog',
       { slots: 1 },
       'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 9; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; leave 0: 2 begins',
     ],
     [
-      'how many requests wait is told if there are any or none, or twice or half as many',
+      'scheduler: the waiting count is reported when it leaves or reaches 0, doubles or halves',
       { slots: 4 },
       'come 8; accept 4: accepted 1 4; park 1; park 2; park 3; park 4; accept 4: park 1 4, accepted 2 4; ask 1; pass 2: waiting 1; ask 2; pass 2; ask 3; pass 2: waiting 3; ask 4; pass 2; end 1; pass 2: done 0 1; end 2; end 3; end 4; pass 2: done 0 3, waiting 0',
     ],

@@ -1,10 +1,10 @@
-/** What a kid tells of its connections: only what has changed since the last word, and slots become free first. */
+/** A kid reports only what has changed since its last report, and freed slots before taken ones. */
 
 import t from 'tap'
 import { returnSlot, takeSlot } from '../../../../src/kid/kernel/book/book.js'
 import { Shelf } from './shelf.js'
 
-/** Connections in slots, one of each order from 1 on, by these names. */
+/** A scheduler with these named connections in slots, one per order from 1. */
 function withConnections(...names: readonly string[]): Shelf {
   const shelf = new Shelf({ slots: 100 })
   for (const name of names) {
@@ -18,31 +18,31 @@ function withConnections(...names: readonly string[]): Shelf {
   return shelf
 }
 
-/** Work begins and goes on, so that the parent must hear of it. */
+/** Starts asynchronous work, which must be reported. */
 function resume(shelf: Shelf, name: string): void {
   shelf.request(name)
   shelf.feed({ type: 'stays', connection: shelf.of(name) })
 }
 
-t.test('nothing is told of nothing', async (t) => {
+t.test('reports: nothing is sent without changes', async (t) => {
   const shelf = withConnections('a', 'b', 'c')
   t.equal(shelf.book.toldWorking, 3)
   t.equal(shelf.report(), '')
 })
 
-t.test('parked and resumed', async (t) => {
+t.test('reports: park and resume are each sent once', async (t) => {
   const shelf = withConnections('a', 'b', 'c')
   for (const name of ['a', 'b', 'c']) shelf.end(name)
-  t.equal(shelf.book.toldWorking, 3, 'until it is told')
+  t.equal(shelf.book.toldWorking, 3, 'unchanged until the report')
   t.equal(shelf.report(), 'park 1 1\npark 2 1\npark 3 1\n')
   t.equal(shelf.book.toldWorking, 0)
   for (const name of ['b', 'c']) resume(shelf, name)
   t.equal(shelf.report(), 'resume 2 1\nresume 3 1\n')
   t.equal(shelf.book.toldWorking, 2)
-  t.equal(shelf.report(), '', 'once')
+  t.equal(shelf.report(), '', 'a second report is empty')
 })
 
-t.test('connections of one order are one line', async (t) => {
+t.test('reports: connections of one order share a line', async (t) => {
   const shelf = new Shelf({ slots: 4 })
   shelf.backlog = 3
   shelf.order(3)
@@ -53,7 +53,7 @@ t.test('connections of one order are one line', async (t) => {
   t.equal(shelf.report(), 'park 1 3\npark 2 1\n')
 })
 
-t.test('what was parked and resumed between two words is not told', async (t) => {
+t.test('reports: a park and a resume between two reports cancel out', async (t) => {
   const shelf = withConnections('a')
   for (let i = 0; i < 2; i++) {
     shelf.end('a')
@@ -69,7 +69,7 @@ t.test('what was parked and resumed between two words is not told', async (t) =>
   t.equal(shelf.book.toldWorking, 0)
 })
 
-t.test('a request that ends in the call that it begins in is not told', async (t) => {
+t.test('reports: a synchronous request is not reported', async (t) => {
   const shelf = withConnections('a')
   shelf.end('a')
   shelf.report()
@@ -79,7 +79,7 @@ t.test('a request that ends in the call that it begins in is not told', async (t
   t.strictSame([shelf.book.changed.length, shelf.urgent, shelf.report()], [0, 0, ''])
 })
 
-t.test('unless its time, or its label, is to begin again', async (t) => {
+t.test('reports: a new request is reported if its timer or label must be reset', async (t) => {
   const shelf = withConnections('a')
   shelf.feed({ type: 'label', connection: shelf.of('a'), text: 'x' })
   t.equal(shelf.take(), 'label 1 x\n')
@@ -100,7 +100,7 @@ t.test('unless its time, or its label, is to begin again', async (t) => {
 })
 
 for (const how of ['done', 'cut', 'skip'] as const) {
-  t.test(`${how} of one in a slot names its order`, async (t) => {
+  t.test(`reports: ${how} of a connection in a slot names its order`, async (t) => {
     const shelf = withConnections('a', 'b')
     shelf.over('b', how)
     t.equal(shelf.book.toldWorking, 2)
@@ -109,7 +109,7 @@ for (const how of ['done', 'cut', 'skip'] as const) {
   })
 }
 
-t.test('of one that the parent knows to be parked it is of order 0', async (t) => {
+t.test('reports: the end of a connection reported as parked has order 0', async (t) => {
   const shelf = withConnections('a', 'b', 'c')
   for (const name of ['a', 'b', 'c']) shelf.end(name)
   shelf.report()
@@ -120,22 +120,22 @@ t.test('of one that the parent knows to be parked it is of order 0', async (t) =
   t.equal(shelf.book.toldWorking, 0)
 })
 
-t.test('what counts is where the parent believes it to be', async (t) => {
+t.test('reports: the order number of an end follows the last reported state', async (t) => {
   const shelf = withConnections('a', 'b')
-  // Parked and ended before anything was told: it has never left its slot.
+  // Parked and ended before a report: for the parent it never left its slot.
   shelf.end('a')
   shelf.over('a')
   t.equal(shelf.report(), 'done 1 1\n')
   shelf.end('b')
   shelf.report()
-  // Resumed and ended: it was parked all the time.
+  // Resumed and ended before a report: for the parent it stayed parked.
   resume(shelf, 'b')
   shelf.over('b')
   t.equal(shelf.report(), 'done 0 1\n')
   t.equal(shelf.book.toldWorking, 0)
 })
 
-t.test('slots become free before others are taken, and what waits comes last', async (t) => {
+t.test('reports: freed slots come first, then taken slots, then the waiting count', async (t) => {
   const shelf = withConnections('a', 'b', 'c', 'd', 'e', 'f')
   for (const name of ['a', 'b']) shelf.end(name)
   shelf.report()
@@ -151,7 +151,7 @@ t.test('slots become free before others are taken, and what waits comes last', a
 })
 
 t.test(
-  'how many requests wait is told if there are any or none, or twice or half as many',
+  'reports: the waiting count is sent when it leaves or reaches 0, doubles or halves',
   async (t) => {
     const shelf = new Shelf({ slots: 1 })
     shelf.backlog = 1
@@ -176,11 +176,11 @@ t.test(
       const connection = shelf.of(`s${i}`)
       shelf.feed({ type: 'withdraw', connection, work: connection.waits[0] as object })
     }
-    t.equal(shelf.report(), '', 'and what has passed meanwhile is not')
+    t.equal(shelf.report(), '', 'a wait that ended before the report is not sent')
   },
 )
 
-t.test('one that lives on without a slot has a line of its own', async (t) => {
+t.test('reports: a detached connection gets a detach line', async (t) => {
   const shelf = withConnections('a', 'b')
   shelf.end('a')
   shelf.report()
@@ -191,7 +191,7 @@ t.test('one that lives on without a slot has a line of its own', async (t) => {
   t.match(shelf.book, { working: 1, parked: 0 })
 })
 
-t.test('an answer comes after all that was to be said', async (t) => {
+t.test('reports: pending changes precede the answer to an order', async (t) => {
   const shelf = withConnections('a')
   shelf.over('a')
   shelf.backlog = 1
@@ -199,7 +199,7 @@ t.test('an answer comes after all that was to be said', async (t) => {
   t.equal(shelf.take(), 'done 1 1\naccepted 2 1\n')
 })
 
-t.test('a standing order is taken up with the report of the free slot', async (t) => {
+t.test('standing order: answered together with the report of the free slot', async (t) => {
   const shelf = new Shelf()
   shelf.backlog = 1
   shelf.order()
@@ -215,7 +215,7 @@ t.test('a standing order is taken up with the report of the free slot', async (t
   t.equal(shelf.report(), 'done 2 1\n')
 })
 
-t.test('if another line tells of the free slot, the parent waits for the answer', async (t) => {
+t.test('standing order: becomes urgent when another status reports the free slot', async (t) => {
   const shelf = withConnections()
   const one = new Shelf()
   one.backlog = 1
@@ -231,74 +231,65 @@ t.test('if another line tells of the free slot, the parent waits for the answer'
   t.equal(shelf.report(), '')
 })
 
-t.test(
-  'a standing order that finds less than there are slots says at once that this was all',
-  async (t) => {
-    const shelf = new Shelf({ slots: 3 })
-    shelf.backlog = 1
-    shelf.order(5, true)
-    t.equal(shelf.take(), 'accepted 1 1\naccepted 1 0\n')
-    t.equal(shelf.book.standing, undefined)
-  },
-)
+t.test('standing order: ends with accepted 0 when it empties the backlog', async (t) => {
+  const shelf = new Shelf({ slots: 3 })
+  shelf.backlog = 1
+  shelf.order(5, true)
+  t.equal(shelf.take(), 'accepted 1 1\naccepted 1 0\n')
+  t.equal(shelf.book.standing, undefined)
+})
 
-t.test(
-  'the parent hears at once if nothing is left to do, or if others wait for the slot',
-  async (t) => {
-    const shelf = withConnections('a', 'b')
-    const urgentAfter = (change: () => void) => {
-      shelf.report()
-      shelf.urgent = 0
-      change()
-      return shelf.urgent
-    }
-    t.equal(
-      urgentAfter(() => shelf.over('a')),
-      0,
-      'another one is at work',
-    )
-    t.equal(
-      urgentAfter(() => shelf.end('b')),
-      0,
-      'its client may send a request in a moment',
-    )
-    resume(shelf, 'b')
-    shelf.backlog = 1
-    t.equal(
-      urgentAfter(() => shelf.end('b')),
-      1,
-    )
-    shelf.backlog = 0
-    resume(shelf, 'b')
-    t.equal(
-      urgentAfter(() => shelf.over('b')),
-      1,
-    )
-  },
-)
+t.test('reports: urgent if the kid becomes idle or the backlog needs the slot', async (t) => {
+  const shelf = withConnections('a', 'b')
+  const urgentAfter = (change: () => void) => {
+    shelf.report()
+    shelf.urgent = 0
+    change()
+    return shelf.urgent
+  }
+  t.equal(
+    urgentAfter(() => shelf.over('a')),
+    0,
+    'not urgent while another connection is active',
+  )
+  t.equal(
+    urgentAfter(() => shelf.end('b')),
+    0,
+    'not urgent, because the client may send another request',
+  )
+  resume(shelf, 'b')
+  shelf.backlog = 1
+  t.equal(
+    urgentAfter(() => shelf.end('b')),
+    1,
+  )
+  shelf.backlog = 0
+  resume(shelf, 'b')
+  t.equal(
+    urgentAfter(() => shelf.over('b')),
+    1,
+  )
+})
 
-t.test('an order that finds less than it asks for has one answer', async (t) => {
+t.test('order: a partly filled one gets a single answer', async (t) => {
   const shelf = new Shelf({ slots: 3 })
   shelf.backlog = 1
   shelf.order(3)
   t.equal(shelf.take(), 'accepted 1 1\n')
 })
 
-t.test(
-  'work that has waited because the kid was busy is told of as waiting, for a moment',
-  async (t) => {
-    const shelf = new Shelf({ slots: 3 })
-    shelf.request('a')
-    shelf.feed({ type: 'waited', connection: shelf.of('a') })
-    t.equal(shelf.take(), 'waiting 1\n')
-    t.equal(shelf.report(), 'resume 1 1\nwaiting 0\n', 'it is at work by now')
-    shelf.feed({ type: 'ask', connection: shelf.of('a'), work: {} })
-    shelf.feed({ type: 'waited', connection: shelf.of('a') })
-    t.equal(shelf.take(), '', 'not if the connection has other work')
-  },
-)
+t.test('reports: work that was delayed by a busy kid is briefly reported as waiting', async (t) => {
+  const shelf = new Shelf({ slots: 3 })
+  shelf.request('a')
+  shelf.feed({ type: 'waited', connection: shelf.of('a') })
+  t.equal(shelf.take(), 'waiting 1\n')
+  t.equal(shelf.report(), 'resume 1 1\nwaiting 0\n', 'the next report shows it running')
+  shelf.feed({ type: 'ask', connection: shelf.of('a'), work: {} })
+  shelf.feed({ type: 'waited', connection: shelf.of('a') })
+  t.equal(shelf.take(), '', 'not if the connection has other work')
+})
 
-t.test('the parent hears at once of a slot that is kept for its order', async (t) => {
+t.test('reports: a slot reserved for an order is reported urgently', async (t) => {
   const shelf = new Shelf()
   shelf.backlog = 100
   shelf.order()
@@ -309,15 +300,18 @@ t.test('the parent hears at once of a slot that is kept for its order', async (t
   shelf.urgent = 0
   shelf.end('a')
   t.ok(shelf.urgent > 0)
-  t.strictSame(shelf.begun, ['a'], 'the next one waits for its turn')
+  t.strictSame(shelf.begun, ['a'], 'the next request waits for its turn')
 })
 
-t.test('a connection with two requests at work is not parked by the end of one', async (t) => {
-  const shelf = withConnections('a')
-  const [{ book }, connection] = [shelf, shelf.of('a')]
-  shelf.feed({ type: 'end', connection, isBrief: false })
-  shelf.report()
-  t.ok(takeSlot(book, connection) && takeSlot(book, connection))
-  if (!returnSlot(book, connection)) shelf.feed({ type: 'end', connection, isBrief: false })
-  t.match(book, { working: 1, further: 0, parked: 0 })
-})
+t.test(
+  'scheduler: a connection with two running requests is not parked when one ends',
+  async (t) => {
+    const shelf = withConnections('a')
+    const [{ book }, connection] = [shelf, shelf.of('a')]
+    shelf.feed({ type: 'end', connection, isBrief: false })
+    shelf.report()
+    t.ok(takeSlot(book, connection) && takeSlot(book, connection))
+    if (!returnSlot(book, connection)) shelf.feed({ type: 'end', connection, isBrief: false })
+    t.match(book, { working: 1, further: 0, parked: 0 })
+  },
+)

@@ -1,4 +1,7 @@
-/** The decisions of an overloaded kid: when there is an overload, which request is next, and how many run. */
+/**
+ * The pure overload logic of a kid: detection, accept pacing, the request queue and the concurrency
+ * limit.
+ */
 
 import t from 'tap'
 import { newPace, takeBudget } from '../../../../src/kid/kernel/book/overload/accept-pace.js'
@@ -27,7 +30,7 @@ import {
 } from '../../../../src/kid/kernel/book/overload/request-queue.js'
 import fc from '../../../fast-check.js'
 
-/** Plays `count` hang-ups at even intervals. Returns whether they ever proved an overload. */
+/** Replays `count` evenly spaced hang-ups. Returns whether an overload was ever detected. */
 function isProved({ count = 50, gapMs = 60, requestsEach = 1, idleShare = 0, hasQueue = false }) {
   const evidence = newEvidence({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
   for (let at = 1; at <= count; at++) {
@@ -39,33 +42,39 @@ function isProved({ count = 50, gapMs = 60, requestsEach = 1, idleShare = 0, has
   return false
 }
 
-t.test('overload evidence: needs a standing queue and a real share of hang-ups', async (t) => {
-  const table = [
-    ['all clients hang up on a saturated event loop', {}, true],
-    ['all hang up while requests wait for a slot', { idleShare: 0.9, hasQueue: true }, true],
-    ['one in three hangs up', { requestsEach: 3 }, true],
-    ['five hang up on a slow server', { count: 5, gapMs: 2_000 }, true],
-    ['only four hang up', { count: 4, gapMs: 500 }, false],
-    ['one client in ten is odd', { requestsEach: 10 }, false],
-    ['all hang up, but nothing waits', { idleShare: 0.5 }, false],
-    ['many hang up in one moment', { gapMs: 1 }, false],
-    ['the hang-ups are minutes apart', { gapMs: 60_000, hasQueue: true }, false],
-  ] as const
-  for (const [title, facts, expected] of table) t.equal(isProved(facts), expected, title)
-})
+t.test(
+  'overload detector: needs a standing queue and a significant share of hang-ups',
+  async (t) => {
+    const table = [
+      ['all clients hang up on a saturated event loop', {}, true],
+      ['all hang up while requests wait for a slot', { idleShare: 0.9, hasQueue: true }, true],
+      ['one in three hangs up', { requestsEach: 3 }, true],
+      ['five hang up on a slow server', { count: 5, gapMs: 2_000 }, true],
+      ['only four hang up', { count: 4, gapMs: 500 }, false],
+      ['one client in ten hangs up', { requestsEach: 10 }, false],
+      ['all hang up, but nothing waits', { idleShare: 0.5 }, false],
+      ['many hang up in one moment', { gapMs: 1 }, false],
+      ['the hang-ups are minutes apart', { gapMs: 60_000, hasQueue: true }, false],
+    ] as const
+    for (const [title, facts, expected] of table) t.equal(isProved(facts), expected, title)
+  },
+)
 
-t.test('overload evidence: five dead connections in a row from a standing backlog', async (t) => {
-  const play = (pattern: string, gapMs: number) => {
-    const evidence = newEvidence({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
-    return [...pattern].some((letter, at) => noteAccept(evidence, at * gapMs, letter === 'x'))
-  }
-  t.equal(play('..xxxxx', 500), true)
-  t.equal(play('xxxx.xxxx.', 500), false, 'a live client ends the row')
-  t.equal(play('xxxxxxxxxx', 1), false, 'one burst is no standing queue')
-})
+t.test(
+  'overload detector: triggers on five consecutive dead connections from a standing backlog',
+  async (t) => {
+    const play = (pattern: string, gapMs: number) => {
+      const evidence = newEvidence({ now: 0, requests: 0, hangUps: 0, idleMs: 0 })
+      return [...pattern].some((letter, at) => noteAccept(evidence, at * gapMs, letter === 'x'))
+    }
+    t.equal(play('..xxxxx', 500), true)
+    t.equal(play('xxxx.xxxx.', 500), false, 'a live client resets the count')
+    t.equal(play('xxxxxxxxxx', 1), false, 'a single burst is not a standing queue')
+  },
+)
 
-t.test('accept pace: a kid that is far behind takes about as much as it can finish', async (t) => {
-  // 40 requests have taken 50 ms each, until the last accept.
+t.test('accept pace: a saturated kid accepts about as much as it can finish', async (t) => {
+  // Up to the last accept, 40 requests took 50 ms each.
   const paceAfterAccept = () => {
     const pace = newPace({ now: 0, idleMs: 0, requests: 0 })
     takeBudget(pace, { now: 5_000, idleMs: 3_000, requests: 40 }, 1)
@@ -183,7 +192,7 @@ t.test('request queue: in every order of events, each request leaves exactly onc
   t.equal(sequences, 6 ** 6)
 })
 
-t.test('fateOf: which requests of clients that have closed are skipped', async (t) => {
+t.test('hangUpAction: each rule skips or defers the requests of closed clients', async (t) => {
   const fates = (['safe', 'given up', 'none'] as const).map((rule) =>
     [true, false]
       .flatMap((isSafe) => [true, false].map((hasGivenUp) => fateOf(rule, { isSafe, hasGivenUp })))
@@ -192,7 +201,7 @@ t.test('fateOf: which requests of clients that have closed are skipped', async (
   t.strictSame(fates, ['skip skip defer defer', 'skip defer skip defer', 'defer defer defer defer'])
 })
 
-/** The limit after so many milliseconds of samples of one kind. */
+/** The limit after `totalMs` of identical samples. */
 function limitAfter(totalMs: number, sample: object, value = initialLimit.value): number {
   let limit = { ...initialLimit, value }
   const usual = { elapsedMs: 20, idleMs: 0, delayMs: 10, isBinding: true, oldestMs: 0 }
@@ -202,10 +211,18 @@ function limitAfter(totalMs: number, sample: object, value = initialLimit.value)
 
 t.test('concurrency limit: follows the utilization of the event loop', async (t) => {
   t.equal(limitAfter(20_000, {}, 100), 2, 'a saturated loop runs two requests at a time')
-  t.ok(limitAfter(400, { idleMs: 20 }) > 400, 'an idle one soon runs hundreds')
-  t.equal(limitAfter(400, { idleMs: 20, isBinding: false }), 2, 'but only if requests wait')
-  t.equal(limitAfter(980, { idleMs: 20, oldestMs: 1_000 }), 4, 'and slowly if they take long')
-  t.equal(limitAfter(60, { delayMs: 500 }, 64), 8, 'a long delay halves it')
+  t.ok(limitAfter(400, { idleMs: 20 }) > 400, 'an idle loop soon runs hundreds')
+  t.equal(
+    limitAfter(400, { idleMs: 20, isBinding: false }),
+    2,
+    'the limit grows only while requests wait',
+  )
+  t.equal(
+    limitAfter(980, { idleMs: 20, oldestMs: 1_000 }),
+    4,
+    'the limit grows slowly if requests take long',
+  )
+  t.equal(limitAfter(60, { delayMs: 500 }, 64), 8, 'a long timer delay halves the limit')
   t.ok(limitAfter(600, { delayMs: 0 }) > 100, 'a loop that only polls is not saturated')
 })
 

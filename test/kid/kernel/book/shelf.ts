@@ -1,4 +1,4 @@
-/** A book with connections by name, and what came of each event; for tests. */
+/** Test harness around the slot scheduler: names its connections and records its actions. */
 
 import { newBook, step } from '../../../../src/kid/kernel/book/book.js'
 import type {
@@ -10,7 +10,7 @@ import type {
 } from '../../../../src/kid/kernel/book/records.js'
 import { formatStatus } from '../../../../src/protocol/statuses.js'
 
-/** A connection as it begins: with one piece of work in a slot. */
+/** A new connection, with one unit of work in a slot. */
 export function newConnection(seq: number): ConnectionRecord {
   return {
     ...{ seq, works: 1, waits: [], told: 'slot' },
@@ -18,17 +18,17 @@ export function newConnection(seq: number): ConnectionRecord {
   }
 }
 
-/** Pieces of work are named by their connections. */
+/** Each unit of work carries the name of its connection. */
 export class Shelf {
   readonly book: Book
   now = 0
-  /** Whether connections wait at the listeners. */
+  /** The number of connections in the backlog. */
   backlog = 0
-  /** Work that has a slot, in the order in which it got one; tests take out what they have seen. */
+  /** The names of the work that has started, in order. */
   begun: string[] = []
-  /** All lines since the last look. */
+  /** Status lines since the last `take()`. */
   said = ''
-  /** How often the parent was to hear at once. */
+  /** How many urgent reports were requested. */
   urgent = 0
   wakeAt = Number.POSITIVE_INFINITY
   readonly connections = new Map<string, ConnectionRecord>()
@@ -76,14 +76,14 @@ export class Shelf {
     }
   }
 
-  /** An order for so many. Returns how many were accepted. */
+  /** Sends an order for `count` connections. Returns how many were accepted. */
   order(count = 1, isStanding = false): number {
     const seq = ++this.#seq
     this.feed({ type: isStanding ? 'next' : 'accept', seq, listener: 0, count })
     return [...this.connections.keys()].filter((name) => name.startsWith(`${seq}.`)).length
   }
 
-  /** A connection that is parked. */
+  /** Adds a parked connection. */
   parked(name: string): ConnectionRecord {
     const connection = { ...newConnection(++this.#seq), works: 0, told: 'parked' as const }
     this.connections.set(name, connection)
@@ -97,13 +97,13 @@ export class Shelf {
     return connection
   }
 
-  /** A request comes on a parked connection, which is made for it if need be. */
+  /** Starts a request on a parked connection, which is created if needed. */
   request(name: string): void {
     const connection = this.connections.get(name) ?? this.parked(name)
     this.feed({ type: 'ask', connection, work: { name } })
   }
 
-  /** A piece of work of a connection has ended. */
+  /** Ends one unit of a connection's work. */
   end(name: string): void {
     this.feed({ type: 'end', connection: this.of(name), isBrief: false })
   }
@@ -113,7 +113,7 @@ export class Shelf {
     this.connections.delete(name)
   }
 
-  /** What the parent hears now. */
+  /** Triggers a report and returns its lines. */
   report(): string {
     this.feed({ type: 'report' })
     return this.take()

@@ -1,4 +1,7 @@
-/** Work that comes while other work begins waits for that. It begins also if the other fails. */
+/**
+ * Work that arrives while other work is starting waits for it, and still starts if that work
+ * throws.
+ */
 
 import t from 'tap'
 import type { Connection } from '../../../../src/kid/kernel/loop/connection.js'
@@ -7,7 +10,7 @@ import { type Commands, Loop } from '../../../../src/kid/kernel/loop/loop.js'
 import { realWorld } from '../../../../src/kid/kernel/loop/world.js'
 import { newConnection } from '../book/shelf.js'
 
-t.test('an app that throws costs no other request', async (t) => {
+t.test('Loop: an app that throws does not lose other requests', async (t) => {
   const watch = { start: () => {} }
   const world = { ...realWorld, setTitle: () => {}, setImmediate: () => {}, watch: () => watch }
   const inheritance = {
@@ -20,7 +23,7 @@ t.test('an app that throws costs no other request', async (t) => {
     {} as Commands,
   )
   const begun: string[] = []
-  /** An idle connection that has asked for a slot. */
+  /** Requests a slot for a parked connection. */
   const ask = (name: string, begin = () => {}) => {
     const beginWork = () => {
       begun.push(name)
@@ -34,7 +37,7 @@ t.test('an app that throws costs no other request', async (t) => {
     () =>
       ask('first', () => {
         ask('second')
-        t.strictSame(begun, ['first'], 'the second waits')
+        t.strictSame(begun, ['first'], 'the second request waits')
         throw new Error('the app fails')
       }),
     { message: 'the app fails' },
@@ -42,5 +45,9 @@ t.test('an app that throws costs no other request', async (t) => {
   ask('third')
   t.strictSame(begun, ['first', 'second', 'third'])
   ask('fourth', () => ask('fifth'))
-  t.strictSame(begun.slice(3), ['fourth', 'fifth'], 'what comes meanwhile is not forgotten')
+  t.strictSame(
+    begun.slice(3),
+    ['fourth', 'fifth'],
+    'work that is requested during a start also starts',
+  )
 })

@@ -1,4 +1,4 @@
-/** When a request has waited for others of its kid: not if it came just now, nor if the machine had no core for the kid. */
+/** QueueDelay counts waits behind other requests, but not short waits or waits for a CPU. */
 
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -8,10 +8,10 @@ import { Delays } from '../../../../src/kid/kernel/loop/delays.js'
 import { realWorld, type World } from '../../../../src/kid/kernel/loop/world.js'
 import { CoreWait } from '../../../../src/system/processes/core-wait.js'
 
-/** How long to look for a request that had to wait for a core, in milliseconds. */
+/** How long to keep trying to provoke a wait for a CPU. */
 const patience = 20_000
 
-/** A kid in whose sockets bytes have lain for so long. */
+/** A QueueDelay whose sockets received their data `received()` ms ago. */
 function delaysWith(
   received: () => number,
   world: Partial<World> = { now: () => 0, coreWait: () => 0 },
@@ -19,7 +19,7 @@ function delaysWith(
   return new Delays({ ...realWorld, ...world, agesOf: () => ({ sent: 0, received: received() }) })
 }
 
-t.test('a request has waited if its bytes have lain there for a while', async (t) => {
+t.test('QueueDelay: a request has waited if its data arrived a while ago', async (t) => {
   let age = 0
   const delays = delaysWith(() => age)
   delays.of(0, 0)
@@ -35,7 +35,7 @@ t.test('a request has waited if its bytes have lain there for a while', async (t
   }
 })
 
-t.test('the kid asks its parent for room now and then, until it has heard of it', async (t) => {
+t.test('QueueDelay: prompts the parent at intervals until it sends room', async (t) => {
   const delays = delaysWith(() => 0)
   t.ok(delays.mayAsk(0))
   t.notOk(delays.mayAsk(50))
@@ -47,9 +47,9 @@ t.test('the kid asks its parent for room now and then, until it has heard of it'
 
 const untold = existsSync('/proc/self/schedstat')
   ? false
-  : 'this kernel does not tell of such waits'
+  : 'this kernel has no /proc/self/schedstat'
 
-t.test('a wait for a core is no wait for others', { skip: untold }, async (t) => {
+t.test('QueueDelay: time spent waiting for a CPU does not count', { skip: untold }, async (t) => {
   const spin = 'for (;;) {}'
   const threads = Array.from({ length: 4 * availableParallelism() }, () => {
     return new Worker(spin, { eval: true })
@@ -62,18 +62,18 @@ t.test('a wait for a core is no wait for others', { skip: untold }, async (t) =>
     let took = 0
     const delays = delaysWith(() => took, {})
     delays.of(0, performance.now())
-    // Looked at within the kid's own two looks, so that it never sees less than this test.
+    // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
     const waitedBefore = coreWait.total
     const begun = performance.now()
-    // Half a millisecond of work, and no less than a look lasts.
+    // Spin for slightly longer than the measurement interval.
     while (performance.now() - begun < 1.5);
     took = performance.now() - begun
     const waited = coreWait.total - waitedBefore
     const delay = delays.of(0, performance.now())
-    // The host of a virtual machine may also hold this thread up, and that is not the subject here.
+    // A hypervisor may also stall this thread, which is not under test.
     if (took < 12 || took - waited > 3) continue
     longCalls++
-    t.equal(delay, 0, `after ${took.toFixed(1)} ms, ${waited.toFixed(1)} of them without a core`)
+    t.equal(delay, 0, `after ${took.toFixed(1)} ms, ${waited.toFixed(1)} of them waiting for a CPU`)
   }
-  t.equal(longCalls, 5, 'turns that had to wait')
+  t.equal(longCalls, 5, 'five turns had to wait for a CPU')
 })

@@ -1,11 +1,11 @@
-/** When the detached connections of a leaving kid are told to end, or dropped; run with the other tests. */
+/** The timing with which a draining kid terminates or drops its detached connections. */
 
 import t from 'tap'
 import type { Held } from '../../../../src/kid/kernel/contract.js'
 import { DetachedConnections } from '../../../../src/kid/kernel/loop/detached.js'
 import { realWorld } from '../../../../src/kid/kernel/loop/world.js'
 
-/** So many connections, which note when each was told and dropped, in milliseconds. They live on. */
+/** Creates connections that stay open, and record when each was terminated or dropped. */
 function made(count: number) {
   const begun = performance.now()
   const told: { at: number; reason: string }[] = []
@@ -32,7 +32,7 @@ function made(count: number) {
   }
   const ends = Array.from({ length: count }, add)
   const until = async (isTrue: () => boolean) => {
-    // Its own timers do not keep a process alive.
+    // The timers under test are unref'd.
     const alive = setInterval(() => {}, 1_000)
     while (!isTrue()) await new Promise<void>((resolve) => (wake = resolve))
     clearInterval(alive)
@@ -45,20 +45,23 @@ for (const [count, within, gap] of [
   [50, 500, 10],
   [2_000, 400, 0.2],
 ] as const) {
-  t.test(`${count} within ${within} ms are told ${gap} ms apart`, async (t) => {
-    const { all, told, until, now } = made(count)
-    // Not when the first is told: the process may lose its core before that.
-    const first = now()
-    all.terminateAll('drain', within)
-    if (gap > 1) t.equal(told.length, 1, 'the first at once')
-    await until(() => told.length === count)
-    // Later than that on a busy machine, but never earlier.
-    const early = told.filter(({ at }, i) => at - first < i * gap - 1)
-    t.same(early, [])
-  })
+  t.test(
+    `terminateAll: ${count} connections within ${within} ms are spaced ${gap} ms apart`,
+    async (t) => {
+      const { all, told, until, now } = made(count)
+      // Read before the call, because the process may be preempted before the first termination.
+      const first = now()
+      all.terminateAll('drain', within)
+      if (gap > 1) t.equal(told.length, 1, 'the first is terminated immediately')
+      await until(() => told.length === count)
+      // A loaded machine may be late, but never early.
+      const early = told.filter(({ at }, i) => at - first < i * gap - 1)
+      t.same(early, [])
+    },
+  )
 }
 
-t.test('those that have ended by themselves take no time', async (t) => {
+t.test('terminateAll: skips connections that have already ended', async (t) => {
   const { all, ends, told } = made(100)
   all.terminateAll('drain', 60_000)
   for (const end of ends) end()
@@ -66,7 +69,7 @@ t.test('those that have ended by themselves take no time', async (t) => {
   t.equal(all.count, 0)
 })
 
-t.test('those that were not told yet are told at once if the kid must hurry', async (t) => {
+t.test('terminateAll: a second call without time terminates the rest immediately', async (t) => {
   const { all, told } = made(10)
   all.terminateAll('drain', 60_000)
   all.terminateAll('quit', 0)
@@ -76,17 +79,20 @@ t.test('those that were not told yet are told at once if the kid must hurry', as
   )
 })
 
-t.test('connections are dropped in the same way, and a late one at once', async (t) => {
-  const { all, add, dropped, until } = made(5)
-  all.terminateAll('drain', 50)
-  all.dropAll()
-  all.dropAll()
-  t.equal(dropped.length, 1)
-  add()
-  await until(() => dropped.length === 6)
-})
+t.test(
+  'dropAll: staggers the drops, and also drops a connection that is added later',
+  async (t) => {
+    const { all, add, dropped, until } = made(5)
+    all.terminateAll('drain', 50)
+    all.dropAll()
+    all.dropAll()
+    t.equal(dropped.length, 1)
+    add()
+    await until(() => dropped.length === 6)
+  },
+)
 
-t.test('those that are being dropped are dropped at once if the kid must hurry', async (t) => {
+t.test('terminateAll: a call without time finishes a dropAll immediately', async (t) => {
   const { all, dropped } = made(5)
   all.terminateAll('drain', 60_000)
   all.dropAll()
@@ -94,7 +100,7 @@ t.test('those that are being dropped are dropped at once if the kid must hurry',
   t.equal(dropped.length, 5)
 })
 
-t.test('an app ends all of its own at one moment, once', async (t) => {
+t.test('endAllWithJitter: calls back only once', async (t) => {
   const { all } = made(3)
   all.terminateAll('drain', 60_000)
   const alive = setInterval(() => {}, 1_000)

@@ -1,4 +1,4 @@
-/** How a kid takes its orders, without a parent. */
+/** How a kid's loop handles orders, tested without a parent. */
 
 import t from 'tap'
 import type { Inheritance } from '../../../../src/kid/kernel/loop/inheritance.js'
@@ -20,7 +20,7 @@ const events = {
   rebalance: none,
 }
 
-t.test('its title says what it does', async (t) => {
+t.test('process title: shows pending, idle or the number of connections', async (t) => {
   const inheritance = { number: 3, settings: {} } as unknown as Inheritance
   const titles = [undefined, 0, 2].map((working) => titleWith(inheritance, working))
   t.strictSame(
@@ -29,7 +29,7 @@ t.test('its title says what it does', async (t) => {
   )
 })
 
-t.test('a kid that blocks forgets no order that comes when its time is over', async (t) => {
+t.test('blocking kid: does not forget an order that arrives at the end of its turn', async (t) => {
   const [commands, statuses] = [openPipe(), openPipe()]
   setNonBlocking(statuses.readFd, true)
   const { title } = process
@@ -46,7 +46,8 @@ t.test('a kid that blocks forgets no order that comes when its time is over', as
   }
   const loop = new Loop(world, inheritance as unknown as Inheritance, events)
   const feed = loop.feed.bind(loop)
-  // The kid has looked for its next order in vain. Now the order comes, but the event loop has waited for too long.
+  // The kid has just found no next order. Now one arrives, but the turn has already lasted too
+  // long.
   loop.feed = (event) => {
     feed(event)
     if (event.type !== 'report' || skipped > 0) return
@@ -57,10 +58,10 @@ t.test('a kid that blocks forgets no order that comes when its time is over', as
   writeText(commands.writeFd, 'accept 1 0 1\n')
   const buffer = Buffer.alloc(100)
   let said = ''
-  // Bounded: what has not come by then does not come.
+  // Bounded, so that a missing answer fails the test instead of hanging it.
   for (let turns = 0; turns < 1_000_000 && !said.includes('accepted 2 0'); turns++) {
     await new Promise((resolve) => setImmediate(resolve))
     said += buffer.toString('latin1', 0, Math.max(0, read(statuses.readFd, buffer)))
   }
-  t.equal(said, 'accepted 1 0\naccepted 2 0\n', 'it looks again in a moment')
+  t.equal(said, 'accepted 1 0\naccepted 2 0\n', 'the second order is answered too')
 })

@@ -1,4 +1,6 @@
-/** Work that waits for a slot depends on timers: for a slot that is kept for the backlog, and for shedAfter. */
+/**
+ * The timers that affect work waiting for a slot: the backlog's slot reservation, and shedAfter.
+ */
 
 import t from 'tap'
 import { Work } from '../../../../src/kid/kernel/contract.js'
@@ -9,7 +11,7 @@ import type { World } from '../../../../src/kid/kernel/loop/world.js'
 
 const none = () => {}
 
-/** A kid with one slot and a clock that the test sets. Connections wait in its backlog, but no order comes. */
+/** A one-slot kid with a fake clock. Its backlog is never empty, but no order arrives. */
 function made(shedAfter?: number) {
   let now = 0
   const timers = new Set<{ at: number; call: () => void }>()
@@ -28,7 +30,7 @@ function made(shedAfter?: number) {
   const loop = new Loop(world, inheritance as unknown as Inheritance, {} as Commands)
   const owner = { loop, world, sockets: [], settings, parks: true, crowd: { grown: none } }
   const heard: string[] = []
-  /** A request on an idle connection. Returns what ends it. */
+  /** Starts a request on a parked connection. Returns a function that ends it. */
   const ask = (name: string) => {
     const connection = new Connection(owner as unknown as Owner, 1, {} as never, undefined)
     Object.assign(connection, { works: 0, told: 'parked' })
@@ -40,7 +42,7 @@ function made(shedAfter?: number) {
     connection.ask(work)
     return () => connection.end(work)
   }
-  /** Lets time pass. Timers come that are due, or will be within `early`. */
+  /** Advances the clock, and fires the timers that are due or within `early` of it. */
   const pass = (time: number, early = 0) => {
     now += time
     for (const timer of [...timers])
@@ -49,20 +51,23 @@ function made(shedAfter?: number) {
   return { heard, ask, pass }
 }
 
-t.test('a slot that is kept in vain goes to a request, also if its timer is early', async (t) => {
-  const { heard, ask, pass } = made()
-  const [endFirst, endSecond] = [ask('first'), ask('second')]
-  ask('third')
-  pass(1)
-  endFirst()
-  endSecond()
-  pass(4, 1)
-  t.strictSame(heard, ['first begins', 'second begins'], "it is the backlog's turn")
-  pass(1)
-  t.strictSame(heard.slice(2), ['third begins'])
-})
+t.test(
+  'an unused slot reservation goes to a waiting request, even if its timer fires early',
+  async (t) => {
+    const { heard, ask, pass } = made()
+    const [endFirst, endSecond] = [ask('first'), ask('second')]
+    ask('third')
+    pass(1)
+    endFirst()
+    endSecond()
+    pass(4, 1)
+    t.strictSame(heard, ['first begins', 'second begins'], "it is the backlog's turn")
+    pass(1)
+    t.strictSame(heard.slice(2), ['third begins'])
+  },
+)
 
-t.test('a request that was refused gets no slot afterwards', async (t) => {
+t.test('shedAfter: a rejected request does not get a slot later', async (t) => {
   const { heard, ask, pass } = made(100)
   const endFirst = ask('first')
   ask('second')
