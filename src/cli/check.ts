@@ -1,4 +1,7 @@
-/** `preforkd --check`: checks whether a server would start with this configuration, without disturbing a running one. */
+/**
+ * `preforkd --check`: verifies that a server would start with this configuration, without
+ * disturbing a running one.
+ */
 
 import '../features/in-parent.js'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -20,8 +23,9 @@ import { refuseKidsPlaces } from '../parent/server/kids-places.js'
 import { checkSafely } from '../system/files/safe-files.js'
 
 /**
- * Starts one kid, which loads the handler and listens on a socket that no client knows. Settles when the kid was up and has
- * ended, with lines of advice, which may be empty. It uses none of the server's own addresses, log or pid file, and calls no hooks.
+ * Starts one kid, which loads the handler and listens on a temporary socket. Resolves with lines of
+ * advice (possibly empty) after the kid has come up and exited. Does not use the server's
+ * addresses, log or pid file, and calls no hooks.
  * @throws UsageError, KidError
  */
 export async function check(given: PreforkerOptions, options: Options): Promise<string> {
@@ -46,7 +50,7 @@ export async function check(given: PreforkerOptions, options: Options): Promise<
   }
 }
 
-/** @throws UsageError if there is no place for one */
+/** @throws UsageError if the directory cannot be created */
 function temporaryDirectory(): string {
   try {
     return mkdtempSync(join(tmpdir(), 'preforkd-check-'))
@@ -58,11 +62,13 @@ function temporaryDirectory(): string {
   }
 }
 
-/** The options that replace the configured ones. Sockets are made in `directory`. */
+/**
+ * The option overrides that keep the check away from the real server. Sockets go into `directory`.
+ */
 function unobtrusive({ listen }: Options, directory: string): PreforkerOptions {
   const left = [...hookNames, ...optionNames.filter((name) => rowOf(name).isForServing)]
   return {
-    // Under the same names, because the command of a server may ask for them.
+    // Keep the listener names, because the server's command may refer to them.
     listen:
       listen.length === 0
         ? ofProgram
@@ -72,7 +78,7 @@ function unobtrusive({ listen }: Options, directory: string): PreforkerOptions {
           }),
     ...{ kids: 1, startKids: undefined, minSpare: undefined, maxSpare: undefined },
     maxKids: undefined,
-    // These two depend on the listeners. They were already checked with the configured ones.
+    // These two depend on the listeners, and were already validated against the configured ones.
     ...{ shedAfter: undefined, overloadReply: undefined },
     ...Object.fromEntries(left.map((name) => [name, undefined])),
     logLevel: 'silent',

@@ -1,4 +1,4 @@
-/** Makes the completion of the command for bash, zsh and fish, from the table of options. */
+/** Generates shell completion scripts for bash, zsh and fish from the option table. */
 
 import { UsageError } from '../errors.js'
 import { rowOf, textNames } from '../options/registry.js'
@@ -8,13 +8,13 @@ import { subcommands } from './subcommands.js'
 
 const shells = ['bash', 'zsh', 'fish']
 
-/** The flags, each with its meaning. */
+/** All flags with their descriptions. */
 const flags: readonly (readonly [flag: string, meaning: string])[] = [
   ...textNames.map((name) => [flagName(name), rowOf(name).meaning] as const),
   ...commandFlags.map(([flag, meaning]) => [flag.split(' ')[0] as string, meaning] as const),
 ]
 
-/** `commands`: the first words that the command knows. */
+/** `commands` lists the subcommand names to complete. */
 export function completionFor(shell: string, commands: readonly string[]): string {
   const words = [...commands, ...flags.map(([flag]) => flag)].join(' ')
   const steering = subcommands.flatMap((each) => each.words ?? []).join(' ')

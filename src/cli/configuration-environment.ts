@@ -1,4 +1,7 @@
-/** Keeps the variables up to date that a configuration file puts into `process.env`, as with dotenv. */
+/**
+ * Keeps the environment variables that a configuration file sets (e.g. with dotenv) up to date
+ * across reloads.
+ */
 
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
@@ -8,24 +11,28 @@ import { pinVariables } from '../parent/kids/spawn/environment.js'
 import { nodeExecutable } from '../system/processes/node-executable.js'
 import { partOfParent } from './loaded-code.js'
 
-/** The variables that the file has changed, each with the value that it had before. */
+/** The original value of each variable that the configuration file has changed. */
 const originals = new Map<string, string | undefined>()
-/** The file that has changed them. */
+/** The configuration file that changed the variables. */
 let owner: string | undefined
 let areStale = false
 
-/** Loads the file that its argument names, and prints its environment between two NULs. */
+/**
+ * A script that loads the file in argv[1] and prints the resulting environment between two NUL
+ * bytes.
+ */
 const printEnvironment = `
   const exported = (await import(process.argv[1])).default
   await (typeof exported === 'function' ? exported() : exported)
   process.stdout.write('\\0' + JSON.stringify(process.env) + '\\0', () => process.exit(0))`
 
 /**
- * Calls `load`, which runs the configuration `file`, and notes which variables it sets.
+ * Calls `load`, which runs the configuration `file`, and records which variables it sets.
  *
- * A second run could not renew them: dotenv and `process.loadEnvFile` overwrite no variable, and an
- * import such as `dotenv/config` runs only once in a process. So a file that may set variables first
- * runs in a new process, whose values replace the old ones. If it fails there, they stay.
+ * Running the file again would not update them: dotenv and `process.loadEnvFile` never overwrite a
+ * variable, and an import such as `dotenv/config` runs only once per process. So a file that may
+ * set variables first runs in a child process, whose values replace the old ones. If the child
+ * fails, the old values stay.
  */
 export async function withFreshVariables<T>(
   { file, url, timeoutMs }: { file: string; url: string; timeoutMs: number },
@@ -44,26 +51,28 @@ export async function withFreshVariables<T>(
   }
 }
 
-/** Whether the last load had to keep the old values. */
+/** Whether the last load failed to refresh the variables. */
 export function areVariablesStale(): boolean {
   return areStale
 }
 
-/** The environment of this process without what the file has changed. */
+/** A copy of `process.env` without the changes made by the configuration file. */
 export function originalEnvironment(): NodeJS.ProcessEnv {
   const env = { ...process.env }
   for (const [name, value] of originals) setVariable(env, name, value)
   return env
 }
 
-/** An import that has set nothing so far may have found its `.env` empty or missing. */
+/**
+ * An import that has set no variable so far may just have found its `.env` file empty or missing.
+ */
 async function hasImports(file: string): Promise<boolean> {
   return /\b(import|require|from)\b/.test(await readFile(file, 'utf8'))
 }
 
 async function renewVariables(url: string, timeoutMs: number): Promise<void> {
   const clean = originalEnvironment()
-  // Tracers are for the kids.
+  // Tracers in NODE_OPTIONS are meant for the kids only.
   const NODE_OPTIONS = partOfParent(clean.NODE_OPTIONS ?? '') ?? clean.NODE_OPTIONS
   const fresh = await environmentAfterLoading(url, { ...clean, NODE_OPTIONS }, timeoutMs)
   areStale = fresh === undefined && originals.size > 0
@@ -73,13 +82,13 @@ async function renewVariables(url: string, timeoutMs: number): Promise<void> {
   for (const name of originals.keys()) setVariable(process.env, name, fresh[name])
 }
 
-/** Undefined if the file does not load. Loading it in this process then reports why. */
+/** Returns undefined if the file fails to load. The load in this process then reports the error. */
 async function environmentAfterLoading(
   url: string,
   env: NodeJS.ProcessEnv,
   timeoutMs: number,
 ): Promise<NodeJS.ProcessEnv | undefined> {
-  // The file may need a loader, as for TypeScript.
+  // Pass on Node's flags, because the file may need a loader, e.g. for TypeScript.
   const flags = readFlags(process.execArgv)
     .filter((flag) => whyUnfit(flag) === undefined && !flag.name.startsWith('--env-file'))
     .flatMap(({ words }) => words)

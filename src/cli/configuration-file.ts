@@ -1,4 +1,4 @@
-/** Finds the configuration file, loads it again each time, and checks what it exports. */
+/** Finds the configuration file, loads it without caching, and validates what it exports. */
 
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -17,17 +17,20 @@ import { isOption, type OptionName, rowOf } from '../options/registry.js'
 import { isDirectory, whyUnreadable } from '../system/files/unreadable.js'
 import { withFreshVariables } from './configuration-environment.js'
 
-/** The names to look for in the working directory. */
+/** The default file names, searched in the working directory. */
 const usualNames = ['preforkd.config.mjs', 'preforkd.config.js', 'preforkd.config.json']
-/** Looked for if there is none of these, because a build may make one of them from such a file. */
+/**
+ * Searched only if no default name exists, because a build may generate the default file from one
+ * of these.
+ */
 const furtherNames = ['preforkd.config.cjs', 'preforkd.config.mts', 'preforkd.config.ts']
-/** How long, in milliseconds, the file may take to load. */
+/** How long the configuration file may take to load. */
 const loadTimeout = 10_000
 
 const require = createRequire(import.meta.url)
 let loads = 0
 
-/** The configuration file in a directory, if there is one. Throws UsageError if there are two. */
+/** Returns the configuration file in `directory`, if any. Throws UsageError if there are two. */
 export function findConfigurationFile(directory: string): string | undefined {
   const those = (names: readonly string[]) =>
     names.filter((name) => existsSync(resolve(directory, name)))
@@ -40,7 +43,7 @@ export function findConfigurationFile(directory: string): string | undefined {
   return one === undefined ? undefined : resolve(directory, one)
 }
 
-/** The file has several servers, and none was chosen. */
+/** Thrown if the file defines several servers and --only did not select one. */
 export class SeveralServers extends UsageError {
   readonly file: string
   readonly servers: readonly string[]
@@ -52,7 +55,7 @@ export class SeveralServers extends UsageError {
   }
 }
 
-/** The names of the servers in a file that has a list of them. @throws UsageError */
+/** Loads a file that exports a list of servers and returns their names. @throws UsageError */
 export async function namesIn(file: string): Promise<readonly string[]> {
   const exported = await load(file)
   if (Array.isArray(exported)) return namesOf(exported, file)
@@ -79,7 +82,7 @@ function namesOf(servers: readonly unknown[], file: string): string[] {
   )
 }
 
-/** The server that is meant, by its name in the file. */
+/** Returns the options of the server that `only` names, or of the file's single server. */
 function choose(exported: object, only: string | undefined, file: string): object {
   const servers = [exported].flat() as { name?: string }[]
   if (Array.isArray(exported)) {
@@ -94,9 +97,10 @@ function choose(exported: object, only: string | undefined, file: string): objec
 }
 
 /**
- * Reads the options from a configuration file as it is now. Checks each option and makes paths absolute. `only` names the
- * server if the file has several.
- * @throws UsageError: one sentence that names the file; SeveralServers if one of them must be chosen
+ * Reads the options from the current contents of a configuration file, validates each one and makes
+ * paths absolute. `only` selects the server if the file defines several.
+ * @throws UsageError with one sentence that names the file; MultipleServersError if a server must
+ * be selected
  */
 export async function loadConfigurationFile(
   file: string,
@@ -106,7 +110,7 @@ export async function loadConfigurationFile(
   const options = new Map<OptionName, unknown>()
   for (const [name, written] of Object.entries(exported)) {
     if (!isOption(name)) throw unknownOption(name, ` in ${file}`)
-    // JSON has null for what is not set.
+    // JSON uses null for an unset option.
     if (written === undefined || written === null) continue
     const value = rowOf(name).kind.isVerbatim ? written : trimmed(written)
     checkOption(name, value, `${name} in ${file}`)
@@ -115,13 +119,15 @@ export async function loadConfigurationFile(
   return options
 }
 
-/** Values without the white space around them that typing and copying leave. */
+/** Strips the stray whitespace that typing and pasting leave around strings. */
 function trimmed(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(trimmed)
   return typeof value === 'string' ? value.trim() : value
 }
 
-/** Makes paths absolute, as seen from `directory`. A `file:` URL and a value that is no path stay unchanged. */
+/**
+ * Resolves a path option against `directory`. `file:` URLs and other values are returned unchanged.
+ */
 export function absolute(name: OptionName, value: unknown, directory: string): unknown {
   if (Array.isArray(value)) return value.map((each) => absolute(name, each, directory))
   const { isPath, words = [] } = rowOf(name).kind
@@ -160,7 +166,7 @@ function isJson(file: string): boolean {
   return extname(file).toLowerCase() === '.json'
 }
 
-/** Comments and trailing commas are fine, as in tsconfig.json. */
+/** Allows comments and trailing commas, like tsconfig.json. */
 async function readJson(file: string): Promise<unknown> {
   const text = textIn(await readFile(file))
   const errors: ParseError[] = []
@@ -168,7 +174,7 @@ async function readJson(file: string): Promise<unknown> {
   const [error] = errors
   if (error === undefined) return read
   const line = text.slice(0, error.offset).split('\n').length
-  // Such as CommaExpected.
+  // Turns a code such as CommaExpected into "Comma expected".
   const what = printParseErrorCode(error.error).replace(
     /(?!^)[A-Z]/g,
     (letter) => ` ${letter.toLowerCase()}`,
@@ -176,18 +182,18 @@ async function readJson(file: string): Promise<unknown> {
   throw new SyntaxError(`${what} on line ${line}`)
 }
 
-/** Windows and PowerShell save files with a byte order mark, and often in UTF-16. */
+/** Windows and PowerShell save files with a byte order mark, and often as UTF-16. */
 function textIn(bytes: Buffer): string {
   const encodings = { fffe: 'utf-16le', feff: 'utf-16be' } as const
   const mark = bytes.toString('hex', 0, 2) as keyof typeof encodings
   return new TextDecoder(encodings[mark] ?? 'utf-8').decode(bytes)
 }
 
-/** Runs the file, and its function if it exports one. */
+/** Imports the file, and calls its default export if that is a function. */
 async function runModule(file: string): Promise<unknown> {
-  // The file may read others by relative paths, such as `.env`.
+  // The file may read other files by relative path, such as `.env`.
   followLinkedDirectory()
-  // The module loader caches where a symlink pointed, and would load the first release for ever.
+  // The module loader caches symlink targets, so it would keep loading the first release.
   const real = await realpath(file)
   const url = pathToFileURL(real).href
   return withFreshVariables({ file, url, timeoutMs: loadTimeout }, async () => {
@@ -197,8 +203,9 @@ async function runModule(file: string): Promise<unknown> {
 }
 
 /**
- * Imports the module as it is on disk now. Node.js keeps every ES module that it has imported, but a new query makes it a
- * new module. So each reload leaks one module of some kilobytes. Files that the module itself imports are not read again.
+ * Imports the current version of the module. Node.js caches ES modules forever, but a new query
+ * string makes a new module, so each reload leaks a few kilobytes. The module's own imports are not
+ * reloaded.
  */
 async function importAnew(file: string, real: string): Promise<unknown> {
   // CommonJS modules are cached by path, so a query does not help.
@@ -214,7 +221,7 @@ async function importAnew(file: string, real: string): Promise<unknown> {
   return module.default
 }
 
-/** Limits the time. Otherwise a file that waits for ever would stop the start without a message. */
+/** Without a timeout, a file that never finishes loading would hang the start with no message. */
 function inTime<T>(file: string, promise: Promise<T>): Promise<T> {
   return pTimeout(promise, {
     milliseconds: loadTimeout,
@@ -224,14 +231,14 @@ function inTime<T>(file: string, promise: Promise<T>): Promise<T> {
   })
 }
 
-/** Where in the file the error is, as Node.js shows it; empty if it does not tell. */
+/** The location of the error in the file, as Node.js prints it; empty if unknown. */
 async function placeOf(error: unknown, file: string): Promise<string> {
   if (!(error instanceof SyntaxError)) {
     const frames = error instanceof Error ? (error.stack?.split('\n') ?? []) : []
     return frames.find((frame) => frame.includes(basename(file))) ?? ''
   }
   if (isJson(file)) return ''
-  // Node.js tells the line of a SyntaxError on standard error only.
+  // Node.js reports the line of a SyntaxError only on stderr.
   const check = promisify(execFile)(process.execPath, ['--check', file], { timeout: loadTimeout })
   return check.then(
     () => '',

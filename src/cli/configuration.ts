@@ -1,4 +1,7 @@
-/** Collects the command's options from all places where they can be given. Used at the start and at each reload. */
+/**
+ * Merges the CLI's options from flags, environment variables and the configuration file, at startup
+ * and on each reload.
+ */
 
 import { resolve } from 'node:path'
 import { reasonOf, UsageError } from '../errors.js'
@@ -22,30 +25,31 @@ import type { ServerFlags, Texts } from './flags.js'
 
 export type Origin = 'flag' | 'environment' | 'file' | 'default'
 
-/** What is configured, and where each option comes from. */
+/** The configured options and the source of each. */
 export interface Configuration {
-  /** The options that were given, as they were written. */
+  /** The options that the user set explicitly, before parsing. */
   readonly given: PreforkerOptions
-  /** What follows from them for all options. */
+  /** All options, parsed and with defaults applied. */
   readonly options: Options
-  /** For every option, whether it was given or not. */
+  /** The source of every option, including those left at their default. */
   readonly origins: ReadonlyMap<OptionName, Origin>
   /** The configuration file that was read. */
   readonly file: string | undefined
-  /** The environment, with what the files of `--env-file` add. */
+  /** The environment, including the variables from `--env-file`. */
   readonly env: NodeJS.ProcessEnv
-  /** Those files. */
+  /** The absolute paths of the env files that were read. */
   readonly envFiles: readonly string[]
-  /** What the log is to say once the server is up. */
+  /** A message to log once the server is ready. */
   readonly note?: string
 }
 
 /**
- * Reads all options. Flags count before `PREFORKD_*` variables, those before the configuration file, and the file before
- * WEB_CONCURRENCY, which a platform sets for every program. Each value is checked first by itself, under the name that the
- * user gave, and then together with the others. For a reload, call this again: it reads the file again. `before` is the
- * file that was read last.
- * @throws UsageError, also if there is no file any more; SeveralServers if one of several must be chosen
+ * Reads all options. The precedence is: flags, `PREFORKD_*` variables, the configuration file, then
+ * WEB_CONCURRENCY, which platforms set for every program. Each value is validated alone, under the
+ * name that the user typed, and then together with the others. Each call rereads the file, so a
+ * reload calls this again. `previousFile` is the file that the last call read.
+ * @throws UsageError, also if the file has disappeared; MultipleServersError if a server must be
+ * selected
  */
 export async function readConfiguration(
   { texts, config, only, envFiles }: ServerFlags,
@@ -73,7 +77,8 @@ export async function readConfiguration(
   const given: Record<string, unknown> = {}
   let taken: Values = {}
   for (const [origin, values] of places) {
-    // Options from the same place may contradict each other. That is an error, found below.
+    // Options from the same source may conflict. That is an error, which parseOptions reports
+    // later.
     const read: Record<string, unknown> = { ...taken }
     for (const [name, value] of values) {
       const own = rowOf(name).kind.read(value, name)
@@ -84,7 +89,8 @@ export async function readConfiguration(
     }
     taken = read
   }
-  // A program that embeds preforkd has its own ways to steer it. Whoever starts the command has only this one.
+  // An embedding program can administer the server through the API. CLI users need the control
+  // socket.
   given.control ??= 'on'
   const forKids = Object.entries(added).filter(
     ([name]) => !(name in ownEnv) && !variablesOfParent.test(name),
@@ -93,7 +99,10 @@ export async function readConfiguration(
   return readTogether(given, { origins, file, env, envFiles: paths })
 }
 
-/** The same configuration with addresses for `listen`, which was not given. They count as the environment's. */
+/**
+ * Returns the configuration with addresses for the unset `listen` option. Their origin is the
+ * environment.
+ */
 export function listeningAt(
   { given, origins, ...where }: Configuration,
   listen: readonly string[],
@@ -103,8 +112,8 @@ export function listeningAt(
 }
 
 /**
- * Whether a stronger place has given an option that excludes this one. An option that says what serves is replaced only by
- * another such option.
+ * Whether a source with higher precedence has set an option that excludes this one. An option that
+ * selects what to serve (`handler`, `app` ...) can be overridden only by another such option.
  */
 function hasRivalIn(taken: Values, name: OptionName, value: unknown): boolean {
   const serves = (each: string) => servingNames.some((serving) => serving === each)
@@ -121,7 +130,7 @@ function fileOf(
 ): string | undefined {
   if (flag === false) return undefined
   const given = flag ?? env.PREFORKD_CONFIG?.trim()
-  // In many service files an empty variable means that it is not set.
+  // Many service files use an empty variable to mean "not set".
   return given ? resolve(cwd, given) : findConfigurationFile(cwd)
 }
 
@@ -150,7 +159,10 @@ function readTexts(
   return values
 }
 
-/** Converts a text to the option's value, and checks it. Files with CRLF leave a carriage return at its end. */
+/**
+ * Converts text to the option's value and validates it. Trims the carriage return that CRLF files
+ * leave.
+ */
 export function convert(name: OptionName, text: string | string[], called: string): unknown {
   const { kind } = rowOf(name)
   const value = typeof text === 'string' ? (kind.fromText?.(text) ?? text.trim()) : text
@@ -158,7 +170,10 @@ export function convert(name: OptionName, text: string | string[], called: strin
   return value
 }
 
-/** Reads the options together. An error also names the configuration file, because one of the options may be there. */
+/**
+ * Validates the options as a whole. Errors name the configuration file, because an option may come
+ * from it.
+ */
 function readTogether(
   given: PreforkerOptions,
   where: Omit<Configuration, 'given' | 'options'>,

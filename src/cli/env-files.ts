@@ -1,4 +1,4 @@
-/** Reads the files of `--env-file`, by the rules of Node.js. Used at the start and at each reload. */
+/** Reads the `--env-file` files with Node's own parser, at startup and on each reload. */
 
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -6,13 +6,16 @@ import { parseEnv } from 'node:util'
 import { UsageError } from '../errors.js'
 import { whyUnread } from '../system/files/unreadable.js'
 
-/** A file as it was named. `isNeeded` is false for `--env-file-if-exists`. */
+/** An env file as named on the command line. `isRequired` is false for `--env-file-if-exists`. */
 export interface EnvFile {
   readonly name: string
   readonly isNeeded: boolean
 }
 
-/** Returns what the files say, and the absolute paths of those that exist. @throws UsageError if a file cannot be read */
+/**
+ * Returns the variables and the absolute paths of the files that exist. @throws UsageError if a
+ * file is unreadable
+ */
 export function readEnvFiles(files: readonly EnvFile[], cwd: string) {
   if (files.length > 0 && parseEnv === undefined) {
     throw new UsageError(`--env-file needs Node.js 20.12 or later, not ${process.versions.node}`)
@@ -22,7 +25,7 @@ export function readEnvFiles(files: readonly EnvFile[], cwd: string) {
   for (const { name, isNeeded } of files) {
     const path = resolve(cwd, name)
     try {
-      // A later file counts before an earlier one.
+      // A later file overrides an earlier one.
       Object.assign(variables, parseEnv(readFileSync(path, 'utf8')))
       paths.push(path)
     } catch (error) {

@@ -1,4 +1,6 @@
-/** Parses the command line: finds out what to do, and reads the options as text. Prints nothing and never exits. */
+/**
+ * Parses the command line into an action and the raw text of each option. Never prints or exits.
+ */
 
 import { Command, CommanderError, Option } from 'commander'
 import { UsageError } from '../errors.js'
@@ -9,31 +11,33 @@ import type { EnvFile } from './env-files.js'
 import { flagName } from './flag-names.js'
 import { subcommands } from './subcommands.js'
 
-/** What to do, or only a text to print. */
+/** The parsed command line: text to print, a subcommand to run, or flags for a server. */
 export type Flags =
   | { action: 'print'; text: string }
-  /** What a subcommand does. */
+  /** A subcommand, which resolves to the exit code. */
   | { action: 'run'; does: () => Promise<number> }
   | ServerFlags
 
-/** The flags that are about a server. */
+/** The flags for running, checking or printing a server's configuration. */
 export interface ServerFlags {
   readonly action: 'serve' | 'check' | 'printConfig'
-  /** The configuration file; false for none; undefined to look for the usual names. */
+  /** The configuration file; false for none; undefined to search for the default names. */
   readonly config: string | false | undefined
-  /** The name of the server, if the file has several. */
+  /** Selects a server if the configuration file defines several. */
   readonly only: string | undefined
-  /** Files with variables for the server and its kids, in their order. */
+  /** Env files for the server and its kids, in command-line order. */
   readonly envFiles: readonly EnvFile[]
-  /** The options, not checked yet. */
+  /** The raw option values, not validated yet. */
   readonly texts: Texts
 }
 
-/** The options from one source, as text by name. `listen` is a list. */
+/**
+ * The raw option values from one source, by option name. List options such as `listen` are arrays.
+ */
 export type Texts = ReadonlyMap<string, string | string[]>
 
-/** Flags that are not options of a server. */
-// biome-ignore format: one a line
+/** Flags of the CLI itself, which are not server options. */
+// biome-ignore format: one per line
 export const commandFlags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--config <FILE>', 'Configuration file (default: preforkd.config.mjs, .js or .json in the working directory).'],
   ['--no-config', 'Do not read a configuration file.'],
@@ -44,7 +48,7 @@ export const commandFlags: readonly (readonly [flag: string, meaning: string])[]
   ['--print-config', 'Print the effective options and the source of each, and exit.'],
 ]
 
-/** Parses `argv`, without the program's own name. Throws UsageError for an unknown flag. */
+/** Parses `argv`, which excludes the program name. Throws UsageError for an unknown flag. */
 export function parseFlags(argv: readonly string[]): Flags {
   let printed = ''
   let subcommand: Flags | undefined
@@ -52,12 +56,12 @@ export function parseFlags(argv: readonly string[]): Flags {
     writeOut: (text) => {
       printed += text
     },
-    // commander also throws the text for stderr as an error.
+    // commander also throws this text as an error, so there is no need to print it.
     writeErr: () => {},
   })
   const envFiles: EnvFile[] = []
   for (const flag of ['env-file', 'env-file-if-exists']) {
-    // Their common order counts, which the parsed options do not show.
+    // The order across both flags matters, and the parsed options do not preserve it.
     program.on(`option:${flag}`, (name: string) => {
       envFiles.push({ name, isNeeded: flag === 'env-file' })
     })
@@ -76,7 +80,7 @@ export function parseFlags(argv: readonly string[]): Flags {
     if (!(error instanceof CommanderError)) throw error
     if (error.exitCode === 0) return { action: 'print', text: printed }
     const sentence = oneSentence(error)
-    // A flag in front of the program may be for Node.js, and only other releases of it may have that.
+    // A flag before the program may be meant for another version of Node.js.
     const isForeign = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(sentence)
     const versus = isForeign
       ? `: it is not an option of Node.js ${process.versions.node} either`
@@ -124,7 +128,7 @@ function flagsOf(program: Command, envFiles: readonly EnvFile[]): Flags {
   }
 }
 
-/** Makes the command itself. Subcommands such as `preforkd conform` are added to it. */
+/** Creates the root command. Subcommands such as `preforkd conform` are added later. */
 function createProgram(): Command {
   const program = new Command('preforkd')
     .description('A preforking server and process manager for Node.js. A kid is a worker process.')
@@ -137,12 +141,13 @@ function createProgram(): Command {
     )
     .allowExcessArguments()
     .exitOverride()
-    // A flag after a subcommand belongs to it, even if the command has one with the same name.
+    // A flag after a subcommand belongs to the subcommand, even if the root command has the same
+    // flag.
     .enablePositionalOptions()
-    // What comes after a program that listens by itself is for that program.
+    // Arguments after the program's path are passed to the program.
     .passThroughOptions()
     .helpCommand(false)
-    // Without a subcommand, the command serves. commander must not treat that as an error.
+    // Without a subcommand preforkd runs a server, so commander must not report an error.
     .action(() => {})
   for (const name of textNames) program.addOption(createOption(name))
   for (const [flag, meaning] of commandFlags) program.option(flag, meaning)
@@ -156,7 +161,7 @@ list items with commas. Flags override the environment, which overrides the conf
   )
 }
 
-/** Whether the flag of an option alone means `on`. Then its placeholder is in brackets. */
+/** Whether the flag without a value means `on`. Such options have their placeholder in brackets. */
 export function mayStandAlone(name: OptionName): boolean {
   return rowOf(name).kind.placeholder?.startsWith('[') === true
 }

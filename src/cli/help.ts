@@ -1,4 +1,7 @@
-/** The help that fits a screen: what most people need. `--help all` has every option. */
+/**
+ * The short help, which fits on one screen and covers the common cases. `--help all` lists every
+ * option.
+ */
 
 import { aligned } from '../columns.js'
 
@@ -23,7 +26,7 @@ const commands = [
   ['help COMMAND', 'Show the help for a command.'],
 ] as const
 
-/** At most 24 lines. */
+/** Returns at most 24 lines. */
 export function shortHelp(): string {
   const list = (rows: readonly (readonly [string, string])[]) =>
     aligned(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)

@@ -1,14 +1,20 @@
-/** Divides NODE_OPTIONS: what it loads into every process is for the kids, and the parent does without. */
+/**
+ * Splits NODE_OPTIONS: preloaded modules and debuggers are meant for the kids, so the parent runs
+ * without them.
+ */
 
 import { readNodeOptions } from '../options/node-flags.js'
 
 const loading = /^(-r|--require|--import|--(experimental-)?loader|--(inspect|debug)(-.*)?)$/
 
-/** Without these, Node.js would not find the packages of Yarn, or not understand a configuration in TypeScript. */
+/**
+ * Loaders that the parent still needs, to resolve Yarn PnP packages or to read a TypeScript
+ * configuration file.
+ */
 const reading =
   /(^|\/)(\.pnp\.(c?js|loader\.mjs)$|(tsx|ts-node|@swc-node|@swc|@babel|esbuild-register|sucrase|jiti)(\/|$))/
 
-/** The part of NODE_OPTIONS for the parent; undefined if that is all of it. */
+/** Returns the part of NODE_OPTIONS that applies to the parent, or undefined if all of it does. */
 export function partOfParent(nodeOptions: string): string | undefined {
   const flags = readNodeOptions(nodeOptions)
   const own = flags.filter(({ name, value = '' }) => !loading.test(name) || reading.test(value))

@@ -1,25 +1,30 @@
-/** The command: runs what its flags ask for, ends with the exit code that says whose fault it was. */
+/**
+ * The CLI entry point: runs the command and exits with a code that identifies the kind of failure.
+ */
 
 import { exitCodes, PreforkdError, reasonOf, SystemError } from '../errors.js'
 import { keepSignals } from '../features/service/signals.js'
 import { startWithoutLoaded } from './without-loaded.js'
 
 async function main(): Promise<number> {
-  // Loading the rest takes a moment, and a script may send HUP as soon as it has started the server.
+  // Loading the other modules takes a moment, and a script may send SIGHUP right after starting the
+  // server.
   keepSignals()
   await startWithoutLoaded()
   const { runCommand } = await import('./run-command.js')
   return runCommand(process.argv.slice(2))
 }
 
-/** If this process was to take over from an old parent, tells that one why it cannot. */
+/**
+ * If this process is the new parent of an upgrade, reports the startup failure to the old parent.
+ */
 async function tellOldParent(why: string): Promise<void> {
   if (process.env.PREFORKD_BEQUEST === undefined) return
   const { Handover } = await import('../features/service/system/handover.js')
   Handover.take(process.env)?.discard(why)
 }
 
-/** What the system has refused to Node.js: its trace would show only where in preforkd that was. */
+/** Wraps a failed system call in a SystemError, because its stack trace would not help the user. */
 function refusalOf(error: unknown): SystemError | undefined {
   const { syscall, code, path } = error as NodeJS.ErrnoException
   return syscall === undefined || code === undefined
@@ -27,12 +32,12 @@ function refusalOf(error: unknown): SystemError | undefined {
     : new SystemError(syscall, code, path)
 }
 
-/** Runs the command. The process ends with it. */
+/** Runs the CLI, then exits the process. */
 export function command(): void {
   main().then(
     (code) => {
       const { errored } = process.stdout
-      // The reader of a pipe may have seen enough, as `head` has.
+      // EPIPE is not a failure: a reader such as `head` may close the pipe early.
       const lost = errored !== null && (errored as NodeJS.ErrnoException).code !== 'EPIPE'
       if (lost)
         process.stderr.write(`preforkd: cannot write to standard output: ${reasonOf(errored)}\n`)
@@ -42,7 +47,7 @@ export function command(): void {
       const error = refusalOf(thrown) ?? thrown
       if (!(error instanceof PreforkdError)) throw error
       await tellOldParent(error.message).catch(() => {})
-      // The details come first and the sentence last, where people look.
+      // Print the details first and the summary last, where people read first.
       if (typeof error.cause === 'string' && error.cause !== '')
         process.stderr.write(`${error.cause}\n`)
       process.stderr.write(`preforkd: ${reasonOf(error)}\n`)

@@ -1,21 +1,21 @@
-/** Finds out which flags are for Node.js. Used for words on the command line that preforkd does not know itself. */
+/** Detects whether a command-line flag that preforkd does not know is a Node.js flag. */
 
 import { spawnSync } from 'node:child_process'
 
 /**
- * What Node.js makes of a flag. `complete`: it needs no other word; `open`: the next word is its value; `joined`: it lacks a
- * value, which must stand behind `=`. undefined: it has no such flag.
+ * How Node.js parses a flag. `complete`: it needs no further argument. `open`: the next argument is
+ * its value. `joined`: it needs a value after `=`. undefined: Node.js has no such flag.
  */
 export type NodeWord = 'complete' | 'open' | 'joined' | undefined
 
 /**
- * Asks Node.js itself, because no list has all its flags, and those of V8, with what they take. It answers before it loads
- * anything, within 15 ms of processor time.
+ * Runs node with the flag, because no list covers all Node.js and V8 flags and their values.
+ * Node.js exits before it loads any code, within 15 ms of CPU time.
  */
 export function askNode(word: string): NodeWord {
   const isAllowed = process.allowedNodeEnvironmentFlags.has(word)
   if (isAllowed && word.includes('=')) return 'complete'
-  // Of the short ones, others have another meaning for those who start servers.
+  // Ignore other short flags: they mean something else to people who start servers.
   if (!isAllowed && !/^--\w/.test(word)) return undefined
   const { NODE_OPTIONS: _, ...env } = process.env
   const { status, stderr } = spawnSync(process.execPath, [word, '--version'], {

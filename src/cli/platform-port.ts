@@ -1,12 +1,12 @@
-/** Where the command listens if nothing but PORT says so. */
+/** Derives the listen address from the PORT variable if no option sets one. */
 
 import { type Configuration, listeningAt } from './configuration.js'
 
 /**
- * Platforms such as Heroku, Railway and Cloud Run set PORT, and connect to it from elsewhere. Other programs use the same name
- * for devices and pipes, so a text that is no port is not meant for us.
+ * Platforms such as Heroku, Railway and Cloud Run set PORT and connect to it from another host.
+ * Other programs use PORT for devices and pipes, so a value that is not a port number is ignored.
  *
- * An upgrade stays at the addresses in `inherited`, because the parent before may not have heeded PORT.
+ * An upgrade keeps the `inherited` addresses, because the old parent may have ignored PORT.
  */
 export function heedPort(
   configuration: Configuration,

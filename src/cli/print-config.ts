@@ -1,4 +1,4 @@
-/** `preforkd --print-config`: a table of the values in force and where each comes from. */
+/** `preforkd --print-config`: a table of the effective option values and their sources. */
 
 import { aligned } from '../columns.js'
 import {
@@ -12,7 +12,6 @@ import {
 } from '../options/registry.js'
 import type { Configuration } from './configuration.js'
 
-/** Returns the text to print. */
 export function printConfiguration({ given, options, origins, file }: Configuration): string {
   const shown = optionNames.filter((name) => textNames.includes(name) || given[name] !== undefined)
   const lines = shown.map((name) => [
@@ -25,7 +24,10 @@ export function printConfiguration({ given, options, origins, file }: Configurat
   return `# ${heading}\n${aligned(lines).join('\n')}\n`
 }
 
-/** The option that decided a value. In a fixed pool, `kids` decides all sizes. */
+/**
+ * The option that determined the value of `name`. In a fixed pool, `kids` determines all pool
+ * sizes.
+ */
 function originName(name: OptionName, given: PreforkerOptions): OptionName {
   const sized = ['startKids', 'minSpare', 'maxSpare', 'maxKids'].includes(name)
   return sized && given.kids !== undefined ? 'kids' : name
@@ -33,11 +35,11 @@ function originName(name: OptionName, given: PreforkerOptions): OptionName {
 
 function shownValue(name: OptionName, given: PreforkerOptions, options: Options): string {
   const { kind, default: standard, usually } = rowOf(name)
-  // Show addresses as they were written, with names, modes and owners.
+  // Show addresses as the user wrote them, including names, modes and owners.
   if (name === 'listen') return JSON.stringify([given.listen ?? standard].flat())
-  // Such a default depends on more than the options.
+  // A default with a `usually` text depends on more than the other options.
   const varies = standard !== undefined && usually !== undefined
-  // Some options have another name in the complete ones.
+  // Some options have a different name in the parsed Options, so parse those here.
   const written = given[name] ?? standard
   const read = () => (written === undefined ? undefined : kind.read(written, name))
   const value: unknown = name in options ? options[name as keyof Options] : read()

@@ -1,4 +1,4 @@
-/** Runs what the command line asks for. Each part is loaded only when it is needed. */
+/** Dispatches the command line to its action. Each action's module is loaded lazily. */
 
 import '../features/options.js'
 import { workingDirectory } from '../directory.js'
@@ -11,7 +11,8 @@ import { commands, everyday, putRight } from './words.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
 export async function runCommand(argv: readonly string[]): Promise<number> {
-  // Keep the directory and environment of the start, so that a reload reads the same files even if they change.
+  // Capture the initial directory and environment, so that a reload reads the same files even if
+  // they change.
   const cwd = workingDirectory()
   if (cwd === undefined) {
     throw new UsageError('the working directory no longer exists; change to one that does')
@@ -29,7 +30,7 @@ export async function runCommand(argv: readonly string[]): Promise<number> {
     return exitCodes.stopped
   }
   const flags = parseFlags(words)
-  // Only a server has a use for them.
+  // Only a server handles the signals that were buffered during startup.
   if (flags.action !== 'serve') takeKept()
   if (flags.action === 'print') {
     process.stdout.write(flags.text)

@@ -1,4 +1,4 @@
-/** Runs one server, checks it or shows its options, as the flags say. */
+/** Runs one server, checks it, or prints its options, depending on the flags. */
 
 import { exitCodes } from '../errors.js'
 import { inheritedAddresses } from '../features/service/system/testament.js'
@@ -9,27 +9,31 @@ import { type Configuration, listeningAt, readConfiguration } from './configurat
 import type { ServerFlags } from './flags.js'
 import { heedPort } from './platform-port.js'
 
-/** How many seconds longer than its longest stop a server should have before it is killed. */
+/** The margin that the suggested kill timeout adds to the longest possible stop. */
 const toSpare = 5
 
-/** Where a command was started, and how. */
+/** The arguments, environment and working directory with which the CLI was started. */
 export interface Start {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
 }
 
-/** Resolves to the exit code. @throws PreforkdError; SeveralServers if the configuration file has more than one */
+/**
+ * Resolves to the exit code. @throws PreforkdError; MultipleServersError if the configuration file
+ * defines several
+ */
 export async function runServer(flags: ServerFlags, { env, cwd }: Start): Promise<number> {
   refuseTooFewDescriptors('server')
-  // The service takes what is left to it out of the environment, and a reload must listen where the start did.
+  // Read these now: the service removes them from the environment, and a reload must keep the same
+  // addresses.
   const inherited = flags.action === 'serve' ? inheritedAddresses(env) : []
   const read = async (before?: string): Promise<Configuration> => {
     const configuration = await readConfiguration(flags, env, cwd, before)
     const { given, env: known } = configuration
     if (given.listen !== undefined) return configuration
     if (given.app === undefined) {
-      // Of several servers only one could have the port.
+      // Ignore PORT with --only, because several servers cannot share one port.
       return flags.only === undefined ? heedPort(configuration, known, inherited) : configuration
     }
     return listeningAt(configuration, [ofProgram])
@@ -51,7 +55,7 @@ export async function runServer(flags: ServerFlags, { env, cwd }: Start): Promis
   }
   const { check } = await import('./check.js')
   const memory = await check(configuration.given, configuration.options)
-  // Scripts compare this line. What else is good to know is for people.
+  // Scripts compare this line on stdout. Advice for people goes to stderr.
   process.stdout.write('configuration and handler are valid\n')
   if (configuration.options.listen.length === 0) {
     process.stderr.write('the app was started once in a kid, and then shut down gracefully\n')

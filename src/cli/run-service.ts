@@ -1,4 +1,4 @@
-/** `preforkd --handler FILE`: serves until it is told to stop. Resolves to the exit code. */
+/** `preforkd --handler FILE`: runs the server until it is stopped. Resolves to the exit code. */
 
 import '../features/in-parent.js'
 import { exitCodes } from '../errors.js'
@@ -9,8 +9,8 @@ import type { Configuration } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 
 /**
- * Runs a service (see docs/operating.md). `read` returns its configuration, now and at each reload. `before` is the file that
- * was read last.
+ * Runs a service (see docs/operating.md). `read` returns the configuration, at startup and on each
+ * reload. `previousFile` is the configuration file that was read last.
  */
 export async function serve(
   read: (before?: string) => Promise<Configuration>,

@@ -1,4 +1,4 @@
-/** Runs, checks or shows all servers of a configuration file that has several. */
+/** Runs, checks or prints every server of a configuration file that defines several. */
 
 import { asNamed } from '../directory.js'
 import { exitCodes, PreforkdError, reasonOf, UsageError } from '../errors.js'
@@ -29,7 +29,8 @@ export async function runSeveral(
   for (const name of servers) {
     process.stdout.write(`${name}:\n`)
     try {
-      // Each has an environment of its own, because the places that a program listens at are kept there.
+      // Each server gets its own copy of the environment, because a program's listen addresses are
+      // stored in it.
       await runServer({ ...flags, only: name }, { ...start, env: { ...start.env } })
     } catch (error) {
       if (!(error instanceof PreforkdError)) throw error

@@ -1,4 +1,4 @@
-/** The subcommands of `preforkd`. To leave one out, delete its line and its folder. */
+/** The subcommands of `preforkd`. To remove one, delete its line and its folder. */
 
 import { steering } from '../features/admin/ctl/ctl-flags.js'
 import type { Subcommand } from '../subcommand.js'

@@ -1,16 +1,19 @@
-/** Keeps what NODE_OPTIONS loads, such as tracers and debuggers, out of the command: it is for the kids. */
+/**
+ * Keeps code that NODE_OPTIONS preloads, such as tracers and debuggers, out of the parent. It is
+ * meant for the kids.
+ */
 
 import { setImmediate } from 'node:timers/promises'
 import { asNamed } from '../directory.js'
 import { partOfParent } from './loaded-code.js'
 
-/** Holds the original NODE_OPTIONS while this process starts again without a part of them. */
+/** The variable that carries the original NODE_OPTIONS across the exec. */
 const original = 'PREFORKD_NODE_OPTIONS'
 
 /**
- * Executes the command again, in this process, if NODE_OPTIONS has loaded code into it: a tracer would send spans of its own
- * and take the port of an exporter. The second time, gives the variable back its value, which kids and an heir inherit. If the
- * command cannot be executed again, it goes on as it is.
+ * Re-executes the CLI in this process if NODE_OPTIONS has preloaded code: a tracer would send its
+ * own spans and occupy an exporter's port. After the exec, restores NODE_OPTIONS, so that kids and
+ * a new parent inherit it. If the exec fails, the CLI continues as it is.
  */
 export async function startWithoutLoaded(): Promise<void> {
   const { env, argv, argv0, execArgv, execPath } = process
@@ -26,11 +29,12 @@ export async function startWithoutLoaded(): Promise<void> {
   const [, program = '', ...args] = argv
   try {
     const { execute } = await import('./system/execute.js')
-    // Before its first turn, the event loop does not wait for what that code has opened, and such sockets would seem inherited.
+    // Let the event loop register the sockets that the preloaded code opened. Otherwise they would
+    // look inherited.
     await setImmediate()
     const words = [argv0, ...execArgv, asNamed(program), ...args]
     execute(execPath, words, { ...env, NODE_OPTIONS: own, [original]: NODE_OPTIONS })
   } catch {
-    // There is no addon or no /proc. The server works with such code too.
+    // The addon or /proc is missing. The server also works with the preloaded code.
   }
 }

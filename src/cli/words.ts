@@ -1,4 +1,7 @@
-/** Puts right what people type first, before the flags are parsed: words of other process managers, and options without a value. */
+/**
+ * Normalizes the arguments before parsing: maps commands and flags of other process managers, and
+ * fills in omitted values.
+ */
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -11,7 +14,7 @@ import { commandFlags, mayStandAlone } from './flags.js'
 import { askNode } from './node-words.js'
 import { subcommands } from './subcommands.js'
 
-/** Words that pm2 and others have, where preforkd has one meaning for them. */
+/** Commands from pm2 and other tools that have a clear equivalent in preforkd. */
 const elsewhere: Readonly<Record<string, readonly string[]>> = {
   status: ['ctl', 'status'],
   stop: ['ctl', 'stop'],
@@ -22,14 +25,17 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
   monit: ['top'],
   version: ['--version'],
 }
-/** Commands of ctl that yield to a program of the same name, which older versions would run. */
+/**
+ * ctl shortcuts that yield to a program with the same name, because older versions would run that
+ * program.
+ */
 const unlessProgram = ['rollback', 'promote']
-/** The commands of ctl that people type without it, every day. */
+/** The common ctl commands, which also work without the `ctl` prefix. */
 export const everyday = ['status', 'reload', 'stop', ...unlessProgram]
-/** The first words that the command knows. */
+/** All subcommand names. */
 export const commands = [...subcommands.flatMap(({ names }) => names), 'completion']
 
-/** Whether Node.js finds a program by this name: it may lack `.js`, or be a directory. */
+/** Whether Node.js can resolve `name` as a program. It may omit `.js` or be a directory. */
 function isProgram(name: string, cwd: string): boolean {
   try {
     createRequire(join(cwd, '/')).resolve(name.startsWith('/') ? name : `./${name}`)
@@ -40,8 +46,9 @@ function isProgram(name: string, cwd: string): boolean {
 }
 
 /**
- * The arguments as preforkd has them. A command is meant even where a file has its name: `./status` is the file. Throws
- * UsageError for a word that is neither a file nor a command, but near to one. `ask` tells what Node.js makes of a flag.
+ * Returns the arguments in canonical form. A command wins over a file with the same name; use
+ * `./status` for the file. Throws UsageError for an argument that is not a file and looks like a
+ * misspelled command. `probe` classifies Node.js flags.
  */
 export function putRight(argv: readonly string[], cwd: string, ask = askNode): string[] {
   const [first = '', ...rest] = argv
@@ -74,7 +81,10 @@ export function putRight(argv: readonly string[], cwd: string, ask = askNode): s
   return [...argv]
 }
 
-/** Whether an option has a value: always, if one is given, or `on` and `off`. A switch may have another one behind `=`. */
+/**
+ * Whether an option's value is required, optional, or `on`/`off`. A switch may take another value
+ * after `=`.
+ */
 type Value = 'needed' | 'optional' | 'switch'
 
 const values = new Map<string, Value>([
@@ -86,12 +96,12 @@ const values = new Map<string, Value>([
 
 function valueOfOption(name: (typeof textNames)[number]): Value {
   const { placeholder, isList } = rowOf(name).kind
-  // What follows --watch may be the program.
+  // The argument after --watch may be the program.
   if (placeholder === 'on|off' || (isList && mayStandAlone(name))) return 'switch'
   return mayStandAlone(name) ? 'optional' : 'needed'
 }
 
-/** Flags of Node.js and of other process managers that an option of preforkd stands for. */
+/** Flags of Node.js and of other process managers that map to a preforkd option. */
 const sameAs: Readonly<Record<string, string>> = {
   '--inspect': '--inspect-kids',
   '-i': '--kids',
@@ -99,13 +109,13 @@ const sameAs: Readonly<Record<string, string>> = {
   '--workers': '--kids',
 }
 
-/** Other flags of preforkd: they have no value. */
+/** preforkd's flags that take no value. */
 const alone: ReadonlySet<string> = new Set([
   ...commandFlags.filter(([flag]) => !flag.includes('<')).map(([flag]) => flag),
   ...['--help', '-h', '--version', '--'],
 ])
 
-/** The likeliest slip of all. */
+/** Catches the most likely typo: `--kid 4` for `--kids 4`. */
 function refuseCountAsKid(word: string, next = ''): void {
   const [, count] = /^--kid(?:=| )(\d+)$/.exec(word === '--kid' ? `--kid ${next}` : word) ?? []
   if (count === undefined) return
@@ -114,7 +124,7 @@ function refuseCountAsKid(word: string, next = ''): void {
   )
 }
 
-/** The flag as preforkd calls it. The inspector of Node.js has no value but behind `=`. */
+/** Maps an alias to preforkd's flag. Node's --inspect takes a value only after `=`. */
 function renamed(given: string): string {
   if (given === '--inspect') return '--inspect-kids=on'
   const [name = ''] = given.split('=', 1)
@@ -122,14 +132,15 @@ function renamed(given: string): string {
 }
 
 /**
- * The flags up to the program. An option that is on or off stands alone as on. A value that is missing is named, and no other
- * option is taken for it. Flags of Node.js are for the kids.
+ * Normalizes the flags before the program. A bare switch becomes `=on`. A missing value is an
+ * error, so that the next option is not taken as the value. Node.js flags are forwarded to the
+ * kids.
  */
 function withValues(argv: readonly string[], cwd: string, ask: typeof askNode): string[] {
   const words: string[] = []
   for (let at = 0; at < argv.length; at++) {
     const given = argv[at] as string
-    // What follows is a program with its own arguments.
+    // The rest is the program and its own arguments.
     if (!given.startsWith('-')) return [...words, ...argv.slice(at)]
     const word = renamed(given)
     refuseCountAsKid(word, argv[at + 1])
@@ -146,7 +157,7 @@ function withValues(argv: readonly string[], cwd: string, ask: typeof askNode): 
       throw new UsageError(`${given} requires a value`)
     } else if (value === 'optional' && isProgram(next, cwd)) words.push(`${word}=on`)
     else {
-      // Only pm2 has this word, for one process on each core.
+      // `max` is pm2's word for one process per CPU.
       words.push(word, word === '--kids' && next === 'max' ? String(usableCores()) : next)
       at++
     }
@@ -154,7 +165,10 @@ function withValues(argv: readonly string[], cwd: string, ask: typeof askNode): 
   return words
 }
 
-/** A flag for the kids' Node.js, with its value; as it is if Node.js has none of that name, which the parser will say. */
+/**
+ * Wraps a Node.js flag and its value in --node-args. An unknown flag is returned unchanged for the
+ * parser to reject.
+ */
 function forNode(word: string, next: string | undefined, ask: typeof askNode): string[] {
   const kind = ask(word)
   if (kind === undefined) return [word]

@@ -1,4 +1,4 @@
-/** One server of several: a process of its own, started again when it fails. */
+/** Supervises one of several servers: runs it as a child process and restarts it when it fails. */
 
 import type { ChildProcess } from 'node:child_process'
 import type { Logger } from 'pino'
@@ -13,12 +13,15 @@ import {
 } from '../../system/processes/start-process.js'
 import { originalEnvironment } from '../configuration-environment.js'
 
-/** What a server is doing. `failed`: it is not started again before a reload. */
+/**
+ * `resting` is the backoff before a restart. A `failed` server is not restarted until the next
+ * reload.
+ */
 export type ServerState = 'starting' | 'up' | 'resting' | 'ended' | 'failed'
 
 export type ServerProcess = ReturnType<typeof startServer>
 
-/** Starts one by this command line for Node.js. `changed` is called whenever its state has changed. */
+/** Starts a server by running node with `args`. Calls `onChange` after each state change. */
 export function startServer(
   name: string,
   args: readonly string[],
@@ -28,7 +31,7 @@ export function startServer(
   const budget = newRestartBudget()
   let running: ChildProcess | undefined
   let rest: NodeJS.Timeout | undefined
-  /** It was told to end. */
+  /** Whether the server was asked to stop. */
   let isEnding = false
 
   const become = (state: ServerState) => {
@@ -36,7 +39,8 @@ export function startServer(
     changed()
   }
   const onEnd = (code: number, how: string) => {
-    // A process that could not be started has no exit.
+    // A failed spawn emits no 'exit' event and is reported separately, so handle only the first
+    // report.
     if (running === undefined) return
     running = undefined
     server.isSettled = true
@@ -53,7 +57,7 @@ export function startServer(
     }
     const now = performance.now()
     noteEarlyDeath(budget, now)
-    // A reload may have started it during a rest.
+    // The backoff may be over already, or a reload may have started the server during it.
     const pause = Math.max(0, budget.restUntil - now)
     const when = pause === 0 ? 'immediately' : `in ${Math.ceil(pause / 1_000)} s`
     log.error(`${name} has ${how}: restarting it ${when}`)
@@ -65,9 +69,10 @@ export function startServer(
     isEnding = false
     running = startProcess(process.execPath, args, {
       cwd: linkedDirectory(),
-      // Each server runs the configuration file itself.
+      // Each server loads the configuration file itself.
       env: { ...originalEnvironment(), [supervisedName]: name },
-      // The channel tells this process that the server is up, and the server that this process is gone.
+      // Over the IPC channel the server reports that it is up, and notices when this process is
+      // gone.
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     })
     become('starting')
@@ -85,16 +90,19 @@ export function startServer(
   const server = {
     name,
     state: 'starting' as ServerState,
-    /** Whether it has been up, or has failed, since its first start. */
+    /** Whether the server has come up or failed at least once. */
     isSettled: false,
-    /** With what it ended last. */
+    /** The most recent exit code. */
     code: exitCodes.stopped as number,
-    /** Passes on a signal. HUP also starts a server that does not run. */
+    /** Forwards a signal. SIGHUP also starts a server that is not running. */
     signal(signal: NodeJS.Signals): void {
       if (running !== undefined) signalProcess(running, signal)
       else if (signal === 'SIGHUP') start()
     },
-    /** Ends it for good, by this signal. Without one it ends gracefully, and the first TERM to all servers is its first too. */
+    /**
+     * Stops the server permanently with `signal`. Without a signal it stops gracefully by a
+     * disconnect, so that a later SIGTERM to all servers still counts as its first.
+     */
     end(signal?: NodeJS.Signals): void {
       isEnding = true
       clearTimeout(rest)

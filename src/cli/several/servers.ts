@@ -1,4 +1,7 @@
-/** Runs several servers, a process each, until all have ended. It opens no sockets for clients and loads no handlers. */
+/**
+ * Runs several servers, one process each, until all have exited. Opens no client sockets and loads
+ * no handlers.
+ */
 
 import { exitCodes, reasonOf } from '../../errors.js'
 import { isHangUp } from '../../features/service/meaning.js'
@@ -9,14 +12,14 @@ import { Terminal } from '../../features/service/terminal.js'
 import { logs } from '../../parent/news/log.js'
 import { type ServerProcess, startServer } from './server-process.js'
 
-/** Signals that end all servers. */
+/** Signals that stop all servers. */
 const endings = ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const
-/** Signals that each server gets, and nothing more. */
+/** Signals that are only forwarded to each server. */
 const passedOn = ['SIGUSR1', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', 'SIGWINCH'] as const
 
 /**
- * Runs the servers with these names. `reread` reads the names anew, at each HUP. Resolves to the exit code when no server is
- * left: 0 if all were stopped, or that of the first that had failed.
+ * Runs the named servers. `reread` reloads the names on each SIGHUP. Resolves when no server is
+ * left, to 0 if all were stopped, or else to the exit code of the first failed server.
  */
 export async function runServers(
   names: readonly string[],
@@ -36,11 +39,11 @@ export async function runServers(
     finish = resolve
   })
 
-  /** Something has changed. */
+  /** Runs after any server has changed state. */
   const look = () => {
     const all = [...servers.values()]
     notify?.status(all.map(({ name, state }) => `${name}: ${state}`).join(', '))
-    // One that does not come up must not hold up the others.
+    // A server that fails to start must not delay readiness for the others.
     if (!isReady && !isEnding && all.every(({ isSettled }) => isSettled)) {
       isReady = true
       const named = (isUp: boolean) =>
@@ -55,7 +58,7 @@ export async function runServers(
     finish(failed?.code ?? exitCodes.stopped)
   }
   const start = (name: string) => {
-    // In a turn of its own, when all have been started.
+    // Deferred, so that it first runs after all servers have been started.
     const changed = () => void setImmediate(look)
     servers.set(name, startServer(name, argumentsOf(name), logger, changed))
   }
@@ -64,7 +67,10 @@ export async function runServers(
     notify?.stopping()
     for (const server of servers.values()) server.end(signal)
   }
-  /** Starts servers that are new in the file, ends those that have gone from it, and has the others reload. */
+  /**
+   * Starts servers that were added to the file, stops those that were removed, and reloads the
+   * others.
+   */
   const reload = async () => {
     notify?.reloading()
     try {
@@ -73,7 +79,7 @@ export async function runServers(
       for (const [name, server] of servers) {
         if (wanted.includes(name)) continue
         server.end()
-        // How it has failed before does not matter any more.
+        // Earlier failures of a removed server no longer affect the exit code.
         server.code = exitCodes.stopped
       }
       for (const name of wanted) {
@@ -84,7 +90,7 @@ export async function runServers(
     } catch (error) {
       logger.error(`no reload: ${reasonOf(error)}`)
     } finally {
-      // The servers say themselves how their reloads went.
+      // Each server logs the result of its own reload.
       if (!isEnding) notify?.ready()
     }
   }
@@ -98,14 +104,14 @@ export async function runServers(
     })
   }
   const hangUp = () => {
-    // Each server hears that too. This one must not start them again.
+    // The servers see the terminal hangup too and stop, so a reload must not restart them.
     if (isHangUp(terminal.heard())) end('SIGTERM')
     else void reload()
   }
   const terminal = new Terminal(hangUp)
   process.on('SIGHUP', hangUp)
   for (const name of names) start(name)
-  // Those that came while the names were read.
+  // Replay the signals that arrived while the configuration file was loading.
   for (const signal of takeKept()) process.emit(signal, signal)
   const code = await over
   notify?.close()

@@ -1,15 +1,19 @@
-/** Turns this process into another program, which has its number and inherits what this one has inherited. Only on Linux. */
+/**
+ * execve(2): replaces this process with another program, which keeps the pid and the inherited
+ * descriptors. Linux only.
+ */
 
 import { readFileSync } from 'node:fs'
 import { binding } from '../../system/binding.js'
 import { openFilesOf } from '../../system/processes/proc.js'
 
-/** An open descriptor, and what it leads to, as in /proc/self/fd. */
+/** An open file descriptor and its link target in /proc/self/fd. */
 export type Opened = readonly [fd: number, target: string]
 
 /**
- * Which descriptors were there at the start. Node.js has set close-on-exec for them too, so that alone does not tell. `watched`
- * are those on which its event loop waits. Files count as inherited, because one may hold a lock.
+ * Determines which descriptors this process inherited. FD_CLOEXEC is no clue, because Node.js sets
+ * it on them too. `watched` holds the descriptors that the event loop polls. Regular files count as
+ * inherited, because one may hold a lock.
  */
 export function inheritedOf(opened: readonly Opened[], watched: ReadonlySet<number>): number[] {
   const ends = new Map<string, number>()
@@ -18,7 +22,7 @@ export function inheritedOf(opened: readonly Opened[], watched: ReadonlySet<numb
     const isOwn =
       watched.has(fd) ||
       /^(anon_inode:|\/dev\/null$)/.test(target) ||
-      // With both ends, a process can only speak to itself.
+      // A pipe with both ends open in this process is internal to it.
       (target.startsWith('pipe:') && ends.get(target) === 2)
     return fd <= 2 || !isOwn ? [fd] : []
   })
@@ -32,7 +36,9 @@ function watchedNow(opened: readonly Opened[]): Set<number> {
   return new Set(lines.map(([, fd]) => Number(fd)))
 }
 
-/** Node.js takes these variables away when it has opened the channel to the process that has started it. */
+/**
+ * Recovers the IPC variables, which Node.js deletes from `process.env` after it opens the channel.
+ */
 function channel(): Record<string, string> {
   if (!process.connected) return {}
   const started = readFileSync('/proc/self/environ', 'utf8').split('\0')
@@ -42,7 +48,7 @@ function channel(): Record<string, string> {
 
 const ended = (texts: readonly string[]) => Buffer.from(texts.map((text) => `${text}\0`).join(''))
 
-/** Returns only if it fails, and then nothing has changed. @throws SystemError, or an error of Node.js */
+/** Returns only on failure, with nothing changed. @throws SystemError, or a Node.js error */
 export function execute(program: string, words: readonly string[], env: NodeJS.ProcessEnv): void {
   const opened = openFilesOf('self')
   const ofChannel = channel()
