@@ -1,19 +1,26 @@
-/** The programs of a kid: one with a handler, and one that a program runs beside. */
+/** The two entry points of a kid: one for handlers, and one that is preloaded before a program. */
 
 import { isMainThread } from 'node:worker_threads'
 import { environmentNames } from '../protocol/limits.js'
 import { type KnownFeature, live } from './life/live.js'
 import type { Load } from './life/own-kid.js'
 
-/** Node.js was started with a descriptor as its program, and the usual path of the program behind it. */
+/**
+ * Marks a kid that was started from a descriptor, with the script's normal path as the next
+ * argument.
+ */
 const flagOfDescriptor = '--preserve-symlinks-main'
 
-/** A kid with a handler, or with a program for each connection. `known` are the features that it may have. */
+/**
+ * Runs a kid for a handler module or a program per connection. `available` lists the features that
+ * it may attach.
+ */
 export function main(known: readonly KnownFeature[]): void {
   const { argv, execArgv } = process
   const flag = execArgv.lastIndexOf(flagOfDescriptor)
   if (argv[1]?.startsWith('/proc/self/fd/') && flag >= 0) {
-    // The handler sees the path, its processes do not get the flag, and no module takes this one for its main program.
+    // Hide how the kid was started: the handler sees the normal path, its child processes do not
+    // inherit the flag, and no module mistakes this one for `require.main`.
     argv.splice(1, 1)
     execArgv.splice(flag, 1)
     Reflect.deleteProperty(process, 'mainModule')
@@ -22,12 +29,12 @@ export function main(known: readonly KnownFeature[]): void {
 }
 
 /**
- * Node.js loads this before a program that listens by itself (`--import`), and runs that when this settles. Processes and threads
- * that the program starts have its flags, and so come here too. They are no kids.
+ * Preloaded with `--import`; Node.js runs the program when this settles. The program's child
+ * processes and worker threads may inherit the flag and get here too, but they are not kids.
  */
 export async function app(known: readonly KnownFeature[], load?: Load): Promise<void> {
   if (!isMainThread || process.env[environmentNames.protocol] === undefined) return
-  // The last flag is the one that loads this file. The program's own processes have no use for it.
+  // The last flag loads this file, and the program's child processes do not need it.
   process.execArgv.splice(-2)
   await live(known, load)
 }

@@ -1,71 +1,78 @@
-/** What a protocol is for the kernel of a kid, and the kernel for a protocol. HTTP, SCGI, programs and all other ways to serve import this. */
+/**
+ * The interfaces between the kid runtime and the protocols that serve connections, such as HTTP,
+ * SCGI and programs.
+ */
 
 import type { Socket } from 'node:net'
 import type { Kid } from './handler/handler.js'
 import { acceptedOfSocket, slotOfKid } from './handler/shared-names.js'
 
 /*
- * The kernel accepts a descriptor and has it served (`Serve`): that gives a connection (`Held`), which hears from the kernel when it
- * begins, and tells it when it is complete (`HeldEvents`). A connection has one slot for its whole life. If its work is shorter than
- * that, as with HTTP, its protocol finds the slot on the kid (`slotOf`), asks for it for each piece of work, and ends that.
+ * The runtime accepts a descriptor and passes it to `Serve`, which returns a `ServedConnection`.
+ * The runtime starts it, and gets progress through `ConnectionEvents`. By default a connection
+ * holds one slot for its whole life. A protocol with shorter units of work, such as HTTP, gets the
+ * `Slot` with `slotOf(kid)`, and requests and releases it for each unit.
  */
 
-/** Hears how a connection goes. Each may be called again. */
+/** Callbacks for the progress of a connection. Each may be called more than once. */
 export interface HeldEvents {
-  /** The connection is complete: nothing more is done for its client. */
+  /** All work for the connection's client is done. */
   complete(): void
   /**
-   * The client cannot be served any more: it has reset the connection, or the socket closed too early.
+   * The client can no longer be served: it reset the connection, or the socket closed too early.
    */
   clientGone(): void
-  /** Nothing of the connection is left in this process, so it is complete too. */
+  /** All resources of the connection are released. Implies `complete`. */
   closed(): void
 }
 
-/** One connection that is served. */
+/** A protocol's side of one connection. */
 export interface Held {
-  /** Begins to serve. Called once the kid has counted the connection. Never throws. */
+  /** Starts serving. Called after the kid has counted the connection. Never throws. */
   start(events: HeldEvents): void
-  /** The socket, if this process serves it. */
+  /** The socket, if the connection is served in this process. */
   readonly socket?: Socket
-  /** Nothing passes on the connection, so it has no slot. */
+  /** Whether the connection is idle and has released its slot. */
   readonly isSilent?: boolean
-  /** Who the client is, by its address and port; empty if that is not known. Asked only when somebody wants to know. */
+  /** The client's address and port, or an empty string if unknown. Computed on demand. */
   readonly client: string
-  /** Drops the connection at once. */
+  /** Closes the connection immediately. */
   destroy(): void
   /**
-   * Checks whether the client has gone, because a socket without a reader does not report it. Called about once a second.
+   * Checks for a disconnect, which a socket without a reader does not report. Called about once a
+   * second.
    */
   look?(): void
 }
 
-/** Takes over an accepted descriptor. The returned connection owns it. */
+/** Wraps an accepted descriptor in a connection, which then owns it. */
 export type Serve = (fd: number, kid: Kid) => Held
 
-/** Whether the clients of a listener speak HTTP, and whether they encrypt it. */
+/** Whether a listener carries plain HTTP, HTTP over TLS, or neither. */
 export type HttpKind = 'plain' | 'tls' | undefined
 
-/** A piece of work that needs a slot, such as a request. A connection may ask for it again once it has ended. */
+/**
+ * A unit of work that needs a slot, such as a request. The object may be reused after it has ended.
+ */
 export class Work {
-  /** Belongs to the slot. */
+  /** Managed by the slot. */
   state: 'waits' | 'runs' | 'over' = 'over'
-  /** Belongs to the slot: limits how long the work may wait, or may have its slot. */
+  /** Managed by the slot: the timeout for waiting or for running. */
   timer: object | undefined
-  /** Belongs to the slot: the client has hung up before it was served, and that was counted. */
+  /** Managed by the slot: the client hung up before it was served, and that has been counted. */
   declare isAbandoned?: boolean
   /**
-   * For an HTTP request that waits: whether it has no effect but its response, as GET has. Undefined
-   * for other work, which is never reordered or skipped in an overload.
+   * For an HTTP request: whether its method is safe, like GET. Undefined for other work, which is
+   * never reordered or skipped in an overload.
    */
   declare readonly isSafe?: boolean
-  /** For a request that has a connection to itself: whether its response has begun. */
+  /** For an HTTP/1 request: whether its response has started. */
   declare readonly hasResponse?: boolean
-  /** Called when the work has a slot. */
+  /** Called when the work gets a slot. */
   readonly begin: () => void
   /**
-   * Called when the work has waited for its slot for too long, or has had it for too long. Tells the client so. Returns false
-   * if it is too late for that. Then the connection is dropped.
+   * Called when the work has waited too long for a slot, or held one too long. Sends the client an
+   * error. Returns false if it is too late for that, and then the connection is dropped.
    */
   readonly refuse: (hasSlot: boolean) => boolean
 
@@ -75,74 +82,90 @@ export class Work {
   }
 }
 
-/** What the protocol says about one connection, and asks for it. */
+/**
+ * A protocol's access to the slot scheduler, for one connection. Shared between releases, so
+ * members keep their names.
+ */
 export interface Slot {
-  /** Work needs a slot. It begins in this call if a slot is free; otherwise when it is its turn, unless the connection ends. */
+  /**
+   * Requests a slot. The work starts synchronously if one is free; otherwise in its turn, unless
+   * the connection ends first.
+   */
   ask(work: Work): void
-  /** Work has ended, or waits no longer. Without an argument: that with which every connection begins. */
+  /**
+   * Releases the slot of finished work, or cancels waiting work. Without an argument, ends the work
+   * that every connection starts with.
+   */
   end(work?: Work): void
-  /** The connection lives on without a slot, so the limits of its protocol no longer apply. */
+  /** Whether the connection is detached, so that its protocol's timeouts no longer apply. */
   readonly isDetached: boolean
-  /** The client has gone before its request was answered. */
+  /** Reports that the client disconnected before its request was answered. */
   clientGone(): void
   /**
-   * For HTTP, so that the kid notices an overload; older kids have none of the three.
-   * - `checkClient`: a request has been read. Its client may have given up while it waited.
-   * - `countAbandoned`: the client has hung up before its response began.
-   * - `clientClosed`: the client of a whole request that waits has closed its side. Returns true if
-   *   the request will run all the same. The app must not notice the end before that.
+   * Overload detection for HTTP. Older kids have none of these methods.
+   * - `checkClient`: a request has been read, and its client may have given up during the wait.
+   * - `countAbandoned`: the client hung up before its response started.
+   * - `clientClosed`: the client of a complete, waiting request has closed its side. Returns true
+   *   if the request will run anyway; the app must not see the EOF before that.
    */
   checkClient?(work: Work, now: number): void
   countAbandoned?(work: Work): void
   clientClosed?(work: Work): boolean
-  /** Set by the protocol, if requests come one after another: whether the app works for this connection. */
+  /** Set by protocols with sequential requests: whether the app is working for this connection. */
   isAtWork: (() => boolean) | undefined
   /**
-   * Set by the protocol: whether the app still works for this connection, although its client has gone. So long the connection
-   * keeps its slots. The protocol limits that itself, except by `connectionTimeout`. Older copies of preforkd do not set this.
+   * Set by the protocol: whether the app is still working after the client has disconnected. The
+   * connection keeps its slots until it is not. The protocol must bound that time; the kid enforces
+   * only `connectionTimeout`. Older copies of preforkd do not set this.
    */
   worksOn?: (() => boolean) | undefined
   /**
-   * Set by the protocol, if requests share the connection: whether all clients have what there is of their answers. `isQuiet`:
-   * nothing has passed on the connection for some time.
+   * Set by multiplexing protocols: whether all requests are long-lived responses with no buffered
+   * output. `isQuiet`: the connection has had no recent traffic.
    */
   rests?: ((isQuiet: boolean) => boolean) | undefined
-  /** Whether the app has asked for the signal `kid.gone`. Older kids do not say it. */
+  /**
+   * Whether the app has read the signal `kid.gone`, and so learns of a disconnect. Missing in older
+   * kids.
+   */
   readonly tellsOfEnd?: boolean
-  /** A limit ends this connection; count it as such. */
+  /** Counts the connection as cut off by a limit. */
   cut(): void
-  /** Whether the next response should announce the end of the connection, because the kid has too many. */
+  /** Whether the next response should close the connection, because the kid has too many. */
   readonly shouldEnd: boolean
   /**
-   * Whether it should do so because the parent moves clients to other kids. Call it once for a
-   * response, because it counts those that it ends. Older kids do not have it.
+   * Whether the next response should close the connection to rebalance clients across kids. Call it
+   * once per response, because it counts each true result. Missing in older kids.
    */
   takeRebalance?(): boolean
   /**
-   * For how many milliseconds the work that begins now has waited for others of this kid, while other kids had room; 0 if only for
-   * a moment. Older kids do not say it, nor the next.
+   * How many milliseconds the work that starts now waited behind other work while other kids had
+   * room; 0 for a short wait. This and the next member are missing in older kids.
    */
   waitedAt?(now: number): number
-  /** How many kids there may be. */
+  /** The maximum number of kids. */
   readonly mostKids?: number
-  /** Whether the client is near by, as a proxy is. It costs a system call. Older kids do not say it. */
+  /**
+   * Whether the client is on the local network, like a reverse proxy. Costs a system call. Missing
+   * in older kids.
+   */
   readonly isNear?: boolean
   /**
-   * `onUnpark`: parked connections must end at once. `onCrowd`: there are `excess` parked connections too many. Both are
-   * told of the whole kid. A listener that several connections give is called once.
+   * Kid-wide events. `onUnpark`: all parked connections must close now. `onCrowd`: `excess` of them
+   * must close. A listener that is added through several connections is called once.
    */
   onUnpark(listener: () => void): void
   onCrowd(listener: (excess: number) => void): void
-  /** Older copies of preforkd call this after each request. The kid notices itself that it was held up. */
+  /** A no-op that older copies of preforkd call after each request. */
   heldUp(): void
 }
 
-/** The socket that the kid has accepted. Only older copies of preforkd/http still have another one on top of it. */
+/** The socket that the kid accepted. Only older copies of preforkd/http wrap it in another one. */
 export function acceptedOf(socket: Socket): Socket {
   return (socket as { [acceptedOfSocket]?: Socket })[acceptedOfSocket] ?? socket
 }
 
-/** The slot of a kid's connection; undefined if the kid has no slots of this kind. */
+/** The slot of the connection that `kid` belongs to; undefined if it has none in this version. */
 export function slotOf(kid: object): Slot | undefined {
   return (kid as { [slotOfKid]?: Slot })[slotOfKid]
 }

@@ -1,15 +1,18 @@
-/** Requests that a protocol tells to whoever notes them: the access log, the scoreboard. HTTP has a quicker way of its own. */
+/**
+ * Lets protocols report requests to observers, such as the access log and the scoreboard. HTTP has
+ * its own faster path.
+ */
 
 import type { Kid } from './handler/handler.js'
 
-/** A request that has come. Texts are as the client has sent them. */
+/** A received request. Strings are as sent by the client. */
 export interface NotedRequest {
-  /** When it began, by the clock of `performance.now`. */
+  /** The start time, on the `performance.now()` clock. */
   readonly begun: number
   readonly kid: Kid
-  /** For how long it had waited before, in milliseconds; undefined if that is not known. */
+  /** Milliseconds that it waited before it started; undefined if unknown. */
   readonly waited: number | undefined
-  /** The client's; empty if it has none. */
+  /** The client's IP address; empty if it has none. */
   readonly address: string
   readonly method: string
   readonly url: string
@@ -17,12 +20,15 @@ export interface NotedRequest {
   readonly protocol: string
   readonly referer: string | undefined
   readonly userAgent: string | undefined
-  /** Its X-Request-ID. */
+  /** The X-Request-ID header. */
   readonly id: string | undefined
 }
 
-/** Returns what is to be called when the response is over, with its status and how many bytes were sent. */
+/**
+ * Called for a new request. Returns a callback for the end of the response, which gets the status
+ * and the bytes sent.
+ */
 export type NoteRequest = (request: NotedRequest) => (status: number, bytes: number) => void
 
-/** Who notes them. Features add themselves before there is a request. */
+/** Features register here before the first request. */
 export const whoNoteRequests: NoteRequest[] = []

@@ -1,41 +1,45 @@
-/** Runs a module's own listeners for SIGTERM when the kid ends, after its last connection, as if the signal had come then. */
+/**
+ * Runs a module's own SIGTERM listeners after the kid's last connection, as if the signal had
+ * arrived then.
+ */
 
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 
-/** How long the listeners may take: this many milliseconds, and this part of stopTimeout. */
+/** The listeners get this share of stopTimeout, up to the maximum. */
 const longest = 5_000
 const part = 0.5
 
-/** A signal that tells a program to end, and the kid's own listener for it. */
+/** A shutdown signal, and the kid's own listener for it. */
 export interface Ending {
   readonly signal: 'SIGTERM' | 'SIGINT'
   readonly ours: () => void
 }
 
-/** How long, in milliseconds, the listeners may take. */
+/** How long the listeners may take. */
 export function timeToEnd(stopTimeout: number): number {
   return Math.min(longest, stopTimeout * part)
 }
 
-/** Whether a module or its framework has added listeners. */
+/** Whether the module or its framework listens for the signal. */
 export function hasListeners({ signal, ours }: Ending): boolean {
   return process.listeners(signal).some((listener) => listener !== ours)
 }
 
 /**
- * Calls the listeners that a module or its framework has added. The kid's own listener is not called. Settles when the
- * module has done what its listeners began: it signals itself again (NestJS, signal-exit), or nothing keeps its event loop
- * alive. If a listener ends the process, the process ends at once.
+ * Emits the signal to the module's listeners, but not to the kid's own. Settles when they are done:
+ * the module signals itself again (NestJS, signal-exit), or its event loop is empty. A listener
+ * that exits the process does so immediately.
  */
 export async function endAsAsked(ending: Ending): Promise<void> {
   if (!hasListeners(ending)) return
   const { signal, ours } = ending
-  // Remove our listener meanwhile. Some libraries count the listeners and do nothing unless theirs is the only one
-  // (signal-exit).
+  // Remove our listener, because libraries such as signal-exit do nothing unless theirs is the only
+  // one.
   process.off(signal, ours)
   await new Promise<void>((resolve) => {
-    // A library may remove the last listener and signal itself, to end the process that way. But teardown must still run.
+    // A library may remove the last listener and signal itself to kill the process. But teardown
+    // must still run.
     process.on('removeListener', (name) => {
       if (name === signal && process.listenerCount(name) === 0) process.on(name, resolve)
     })
@@ -50,7 +54,7 @@ export function untilIdle(): Promise<unknown> {
   return once(process, 'beforeExit')
 }
 
-/** Settles when the listeners are done, or have had their time since the last connection. */
+/** Settles when the listeners are done or have timed out. */
 export function allowTime(asked: Promise<unknown>, stopTimeout: number): Promise<unknown> {
   return Promise.race([asked, setTimeout(timeToEnd(stopTimeout), undefined, { ref: false })])
 }

@@ -4,9 +4,10 @@ import { SystemError } from '../../errors.js'
 import { setNonBlocking } from '../../system/descriptors.js'
 
 /**
- * Node.js queues in memory what a full pipe does not take, and `process.exit()` discards that
- * queue: after 64 kB of output at once, the app's last error would be lost. The queue also has no
- * limit. The parent never stops reading, even if its own log is stuck, so a write waits only briefly.
+ * Node.js buffers in memory whatever a full pipe does not accept, and `process.exit()` discards
+ * that buffer: after a 64 kB burst of output, the app's last error would be lost. The buffer is
+ * also unbounded. The parent never stops reading, even if its own log is stuck, so a blocking write
+ * waits only briefly.
  */
 export function makeStdioBlocking(): void {
   for (const [name, fd] of Object.entries({ stdout: 1, stderr: 2 })) {

@@ -1,4 +1,7 @@
-/** What a feature can do in a kid. The kernel calls these functions, and knows nothing else of features. */
+/**
+ * The hooks through which features extend a kid. The kid runtime knows features only by this
+ * interface.
+ */
 
 import type { Server } from 'node:http'
 import type { HttpKind, Serve } from '../kernel/contract.js'
@@ -10,50 +13,58 @@ import type {
 } from '../kernel/handler/handler.js'
 
 export interface KidFeature {
-  /** Serves the connections, in place of a handler module. */
+  /** Provides what serves the connections, such as a handler module or a program. */
   serve?(): Promise<Serving>
-  /** Makes a handler of what a module exports. Otherwise that is a function for sockets. */
+  /**
+   * Builds a handler from a module's exports, for a protocol such as HTTP. Without this hook, the
+   * default export is a socket handler.
+   */
   speak?(module: LoadedModule, path: string): Promise<Spoken>
-  /** Makes a handler that gets each connection first. */
+  /** Wraps the handler, to process each connection first. */
   receive?(handler: Handler, spoken?: Spoken): Promise<Handler>
-  /** The handler has been loaded, and none of its hooks was called. */
+  /** Called after the handler has loaded and before its hooks run. */
   loaded?(): void
-  /** The hook `preload` was called. */
+  /** Called after the module's `preload` hook. */
   warm?(service: Serving): Promise<void>
-  /** The kid has served its last connection. It waits for this for so many milliseconds at most. */
+  /** Called after the last connection. Must settle within `timeoutMs`. */
   finish?(patience: number): Promise<void>
-  /** Nothing more is to be said. `quits`: the server drops everything. */
+  /**
+   * Called last, just before the kid exits. `isQuickStop`: the server is dropping all connections.
+   */
   close?(quits: boolean): unknown
 }
 
-/** What a module speaks. */
+/** The handler that a protocol builds from a module. */
 export interface Spoken {
   readonly handler: Handler
-  /** Ends the app behind it. */
+  /** Shuts down the app behind the handler. */
   readonly end?: () => Promise<void>
-  /** Those that it speaks with clients of TLS, if it does not leave that to them. */
+  /** The ALPN protocols to offer to TLS clients, if any. */
   readonly protocols?: string[]
   readonly httpAt?: Serving['httpAt']
-  /** The server of an app. */
+  /** The app's server. */
   readonly server?: Server
 }
 
-/** What a module may export beside its handler. */
+/** The optional exports of a handler module. */
 type Hooks = {
   readonly [Name in Exclude<keyof HandlerModule, 'default'>]?: HandlerModule[Name] | undefined
 }
 
-/** What serves the connections, and what to await before the first connection and after the last. */
+/**
+ * The function that serves connections, and the hooks to run before the first and after the last
+ * one.
+ */
 export interface Serving {
   readonly serve: Serve
-  /** Whether the clients of a listener speak HTTP. Only their requests are reordered in an overload. */
+  /** Whether a listener carries HTTP. Only HTTP requests are reordered in an overload. */
   readonly httpAt?: (listener: KidListener) => HttpKind
-  /** What else a module exports. */
+  /** The module's optional exports. */
   readonly hooks?: Hooks
   /** The kid is up. */
   readonly up?: () => void
-  /** Settles when the app has done what it does after its responses, or when the time has come. */
+  /** Settles when the app's pending work is done, or at the drain deadline. */
   readonly finish?: (() => Promise<void>) | undefined
-  /** Ends the app, after its last connection and before `teardown`. */
+  /** Shuts down the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
 }

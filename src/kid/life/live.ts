@@ -1,4 +1,4 @@
-/** The life of a kid: it begins, loads its handler and says that it is up. Called once in its process. */
+/** The startup of a kid: attaches its features, loads its handler and reports ready. */
 
 import { exitCodes, KidError, PreforkdError } from '../../errors.js'
 import { type KidSettings, whyMark } from '../../protocol/kid-settings.js'
@@ -12,15 +12,18 @@ import { warningsAboutInternals } from './node-internals.js'
 import { ignore, type Load, OwnKid } from './own-kid.js'
 import { dieWithParent } from './parent-death.js'
 
-/** Which kids have a feature, and how it is loaded there. `attach` comes before the handler or the program is loaded. */
+/**
+ * A predicate for the kids that need a feature, and its lazy loader. `attach` runs before the
+ * handler or program is loaded.
+ */
 export type KnownFeature = readonly [
   isFor: (settings: KidSettings) => boolean,
   load: () => Promise<{ attach(kid: OwnKid): KidFeature | undefined }>,
 ]
 
 /**
- * These signals are for the parent. By default, USR1 would open the debugger of Node.js, USR2 would end the kid, and TTIN
- * and TTOU would stop it.
+ * These signals are meant for the parent. By default, SIGUSR1 would open the inspector, SIGUSR2
+ * would kill the kid, and SIGTTIN and SIGTTOU would stop it.
  */
 const ignoredSignals = [
   'SIGINT',
@@ -33,8 +36,8 @@ const ignoredSignals = [
 ] as const
 
 /**
- * Lives the life of a kid. The process ends with it. If the kid cannot start, it says why on standard error. Settles when the
- * features have begun: then a program may run in this process.
+ * Runs a kid. If it cannot start, writes the reason to stderr and exits. Settles once the features
+ * are attached, after which a program may run in this process.
  */
 export async function live(
   known: readonly KnownFeature[],
@@ -49,7 +52,7 @@ export async function live(
 }
 
 async function begin(known: readonly KnownFeature[], load: Load): Promise<OwnKid> {
-  // If Node.js was replaced since the parent was started, the new one is at the old path.
+  // If the Node.js binary was replaced after the parent started, the new one is at the old path.
   process.execPath = process.execPath.replace(/ \(deleted\)$/, '')
   makeStdioBlocking()
   const inheritance = takeInheritance(process.env)
@@ -64,7 +67,8 @@ async function begin(known: readonly KnownFeature[], load: Load): Promise<OwnKid
   if (settings.scheduling === 'batch') yieldWhenWoken()
   dieWithParent(settings.primaryPid ?? settings.parent)
   const kid = new OwnKid(inheritance, load)
-  // From here on the kid hears `leave` and the parent's death, even while the handler loads.
+  // From here on the kid reacts to `leave` and to the parent's death, even while the handler is
+  // loading.
   kid.start()
   // All kids run the same Node.js, so one of them warns.
   if (inheritance.index === 0 && settings.primaryPid === undefined)
@@ -107,14 +111,14 @@ async function serve(kid: OwnKid): Promise<void> {
   kid.tell({ type: 'idle', slots: inheritance.settings.slots, ...able })
 }
 
-/** Ends the process, because no kid can start. The user sees this text. */
+/** Writes the reason for a failed start to stderr, where the user sees it, and exits. */
 export function complain(error: unknown): void {
   const text =
     error instanceof PreforkdError ? error.message : `setup failed: ${describeError(error)}`
   process.stderr.write(`${whyMark}${text}\n`)
   const cause = error instanceof PreforkdError ? error.cause : undefined
   if (cause instanceof SyntaxError) {
-    // Thrown uncaught, so that Node.js prints the line of the error. Only Node.js knows it.
+    // Rethrow it uncaught, because only Node.js can print the source line of a syntax error.
     setImmediate(() => {
       throw cause
     })

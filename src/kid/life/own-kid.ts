@@ -1,4 +1,4 @@
-/** A kid of ours: what it has in hand, and how it ends. One in its process. */
+/** The state of a Node.js kid process, and its drain and shutdown. One instance per process. */
 
 import { exitCodes } from '../../errors.js'
 import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
@@ -20,31 +20,37 @@ import {
 } from './asked-end.js'
 import type { KidFeature, Serving, Spoken } from './feature.js'
 
-/** How long, in milliseconds, teardown may take after a quick stop. The parent kills the kid soon after that. */
+/** How long teardown may take after a quick stop. The parent kills the kid soon after that. */
 const quickTeardown = 500
 
-/** In this part of its time, detached connections are told to end. */
+/** Detached connections are asked to close within this share of the drain timeout. */
 const partForLongOnes = 0.5
 
-/** How often, in milliseconds, a leaving kid looks whether its program may hear that it must end. */
+/** How often a draining kid checks whether it can signal its program. */
 const lookEvery = 100
 
-/** Our listener for signals that the parent alone obeys. */
+/** The listener for signals that only the parent handles. */
 export const ignore = () => {}
 
-/** Imports a module. This file cannot where it has no name. */
+/**
+ * Imports a module. Injected, because `import()` fails in a bundle that was loaded from a
+ * descriptor.
+ */
 export type Load = (url: string) => Promise<unknown>
 
 export class OwnKid {
   readonly inheritance: Inheritance
   readonly load: Load
-  /** What its handler gets in `setup` and `teardown`. */
+  /** The `kid` object for hooks such as `setup` and `teardown`. */
   readonly handle: KidHandle
   readonly parts: HandleParts
   readonly loop: Loop
   readonly connections: Connections
   readonly features: KidFeature[] = []
-  /** Set by a feature if a program runs in this process beside the kid. Then only that can end some of its connections. */
+  /**
+   * Set by a feature if a program runs in this process. Some connections can then be closed only by
+   * the program.
+   */
   runsProgram = false
   /**
    * Set in the processes of a unit, which end in an order. Awaited once the kid has drained, before
@@ -53,12 +59,12 @@ export class OwnKid {
   beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   /** Set when the handler has been loaded. */
   service: Serving | undefined
-  /** Whether the hooks of the handler were called. Then its `teardown` follows. */
+  /** Whether the handler's startup hooks have run, and so `teardown` must too. */
   isSetUp = false
-  /** Whether the parent has heard, or is about to hear, that the kid is up. */
+  /** Whether the kid has reported ready, or is about to. */
   isUp = false
   hasEnded = false
-  /** Whether the whole server stops. */
+  /** Whether the whole server is stopping. */
   isStopping = false
   /** When a draining kid signals its program even if work is pending, to leave it time to exit. */
   workDeadline = Number.POSITIVE_INFINITY
@@ -67,7 +73,7 @@ export class OwnKid {
   #quits = false
   #isInterrupted = false
   #isTermed = false
-  /** How long a kid that is told to leave may take. */
+  /** How long draining may take. */
   #timeToLeave: number
   #asked: Promise<unknown> | undefined
   #finished: Promise<void> | undefined
@@ -127,10 +133,10 @@ export class OwnKid {
     this.connections = new Connections(this.parts, this.loop, this.#detached, onNone)
   }
 
-  /** Hears the parent and signals from now on. */
+  /** Starts handling the parent's commands and signals. */
   start(): void {
     if (!this.#isWorker) process.on('SIGTERM', this.#onTerm).on('SIGQUIT', () => this.#quit())
-    // Whoever ends the process: what the parent has not heard of would count as lost.
+    // Report on any exit, or the parent would count finished connections as lost.
     process.on('exit', () => {
       this.loop.leave()
       this.loop.feed({ type: 'report' })
@@ -152,14 +158,17 @@ export class OwnKid {
     for (const say of this.parts.lastWords) await this.#tried('the last words failed', say)
   }
 
-  /** Has features take part in each connection before its handler. */
+  /** Wraps a handler with every feature that processes connections first. */
   async behindFeatures(handler: Handler, spoken?: Spoken): Promise<Handler> {
     let first = handler
     for (const feature of this.features) first = (await feature.receive?.(first, spoken)) ?? first
     return first
   }
 
-  /** Drains. Closes the listeners first, so that the parent can be sure that this kid accepts nothing more. */
+  /**
+   * Starts draining. Closes the listeners first, so that the parent can rely on this kid accepting
+   * nothing more.
+   */
   #leave(reason: string): void {
     if (this.#drain.signal.aborted) return
     this.loop.leave()
@@ -177,7 +186,7 @@ export class OwnKid {
 
   #leaveBecause(reason: string, forParent = reason): void {
     if (this.#drain.signal.aborted) return
-    // Before its first `idle`, the kid has promised nothing, so there is nothing to say.
+    // Before its first `idle` the kid has offered no slots, so there is nothing to report.
     if (this.isUp) this.tell({ type: 'leaving', reason: forParent })
     this.#leave(reason)
   }
@@ -189,11 +198,11 @@ export class OwnKid {
 
   #quit(): void {
     this.#quits = true
-    // Control-C does not reach the programs that the handler has started, because a kid has a session of its own. So the kid
-    // passes it on to its process group, and ignores it itself.
+    // Ctrl-C does not reach the handler's child processes, because each kid has its own session. So
+    // the kid forwards SIGINT to its process group, and ignores it itself.
     if (!this.inheritance.settings.sharesGroup) process.kill(0, 'SIGINT')
     this.#leave('quit')
-    // Some may not have been told yet.
+    // Some detached connections may not have been asked to close yet.
     this.#detached.terminateAll('quit', 0)
     this.connections.destroyAll()
     this.#detached.destroyAll()
@@ -207,13 +216,13 @@ export class OwnKid {
       if (this.runsProgram) this.#endLongOnes()
       return
     }
-    // Not in the same call: other listeners may still have to hear the event that ended the last connection.
+    // Deferred, so that other listeners still get the event that closed the last connection.
     queueMicrotask(() => void this.#end())
   }
 
   /**
-   * Only an app's WebSockets and the like are left. The app says goodbye to them when it is told to end. If it does not
-   * listen for that, Node.js would drop them too.
+   * Only detached connections, such as WebSockets, are left. A program with a shutdown listener
+   * closes them itself. Without one, plain Node.js would drop them too.
    */
   #endLongOnes(): void {
     if (this.#mayEndThem) this.#detached.endTogether(() => this.#sayGoodbye())
@@ -221,14 +230,14 @@ export class OwnKid {
   }
 
   /**
-   * Other connections of an app may live long too, and only the app can end them. So it is told when no client waits for an
-   * answer.
+   * A program's other connections may also be long-lived, and only the program can close them. So
+   * it is signalled once no client is waiting for a response.
    */
   #awaitRest(): void {
     const { connections } = this
     if (this.hasEnded || this.#asked !== undefined || connections.sockets.size === 0) return
     if (this.loop.overload.hasQueue && !this.isStopping) {
-      // The parent gives a replaced kid its whole time again once its queue is empty.
+      // The parent restarts a replaced kid's drain timeout when its queue is empty.
       this.workDeadline = performance.now() + this.#timeToLeave - timeToEnd(this.#timeToLeave)
       setTimeout(() => this.#awaitRest(), lookEvery).unref()
       return
@@ -243,7 +252,7 @@ export class OwnKid {
     void this.#tried(`a listener for ${this.#ending.signal} failed`, () => this.#askToEnd())
   }
 
-  /** pm2 ends its programs by SIGINT, so those that ran there may have listeners for that alone. */
+  /** pm2 stops programs with SIGINT, so one that was written for pm2 may listen only for that. */
   get #ending(): Ending {
     const term = { signal: 'SIGTERM', ours: this.#onTerm } as const
     const isFromElsewhere = this.runsProgram && !hasListeners(term)
@@ -263,7 +272,7 @@ export class OwnKid {
     return this.inheritance.settings.primaryPid !== undefined
   }
 
-  /** It has no clients, and a job may still be at work. */
+  /** A program without clients, which may be in the middle of a job. */
   get #isJob(): boolean {
     return this.inheritance.settings.hasClients === false
   }
@@ -287,9 +296,9 @@ export class OwnKid {
     return this.#released
   }
 
-  /** What a program does after its responses would be lost when it ends. */
+  /** Waits for the work that a program does after its responses, which would be lost on exit. */
   #finishWork(): Promise<void> {
-    // Without clients there are no responses. The program hears at once that it must end, and finishes its job itself.
+    // A job has no responses. It is signalled at once and finishes its work itself.
     if (this.#isJob && this.#hears) return Promise.resolve()
     this.#finished ??= this.#tried('the work of the program is not known', () =>
       this.service?.finish?.(),
@@ -313,7 +322,8 @@ export class OwnKid {
     // A job may still be at work, and a primary may still be ending its workers.
     const needsTime = this.#isJob || this.beforeEndSignal !== undefined
     loop.feed({ type: 'report' })
-    // The parent may have to read more than once. Meanwhile the rest of the kid ends too.
+    // The parent may need several reads for the features' last output, so continue the shutdown
+    // meanwhile.
     const patience = this.#quits ? quickTeardown : timeToEnd(stopTimeout)
     const finished = Promise.all(features.map((feature) => feature.finish?.(patience)))
     if (!this.#quits) {
@@ -322,7 +332,7 @@ export class OwnKid {
     }
     // If SIGTERM was sent to the kid itself, the module's own listeners have already heard it.
     if (!this.#quits && (!this.#isTermed || (needsTime && this.#hears))) {
-      // The command pipe keeps the event loop alive. Without this, it would never be seen that nothing else does.
+      // Unref the command pipe, or the event loop would never be seen to be empty.
       loop.commands.unref()
       const done = () => (this.#isJob ? this.#askToEnd() : allowTime(this.#askToEnd(), stopTimeout))
       await this.#tried(`a listener for ${this.#ending.signal} failed`, done)
@@ -333,7 +343,7 @@ export class OwnKid {
     await this.sayLastWords()
     await finished
     for (const feature of features) await feature.close?.(this.#quits)
-    // To what the handler has started. This process ends before it hears it.
+    // For the handler's child processes. This process exits before it could handle the signal.
     if (this.#isInterrupted && !this.#quits) process.kill(0, 'SIGINT')
     process.exit(exitCodes.stopped)
   }

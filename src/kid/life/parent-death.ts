@@ -1,16 +1,16 @@
-/** Lets a kid die with its parent, even if it is stuck (Linux). The kernel sees to that, but it forgets it easily. */
+/** Makes Linux kill a kid when its parent dies, even if the kid is blocked (PR_SET_PDEATHSIG). */
 
 import { syncBuiltinESMExports } from 'node:module'
 import { exitCodes } from '../../errors.js'
 import { exitAtOnce, setParentDeathSignal } from '../../system/processes/process.js'
 
-/** After each of these calls the kernel has forgotten it (prctl(2)), but not after `setgroups` and `initgroups`. */
+/** These calls clear the parent death signal (prctl(2)); `setgroups` and `initgroups` do not. */
 const forgottenBy = ['setuid', 'seteuid', 'setgid', 'setegid'] as const
 
 /**
- * The launcher has told the kernel already. But the kernel forgets it if the file of Node.js has capabilities: `setcap
- * cap_net_bind_service` lets an ordinary user listen on port 80. It also forgets it if the program starts as root, listens, and
- * then becomes another user. `parent`: its pid.
+ * Sets the parent death signal again, although the launcher already did. The kernel clears it on
+ * exec of a Node.js binary with file capabilities, such as `setcap cap_net_bind_service`. It also
+ * clears it when a program starts as root, listens, and then drops privileges.
  */
 export function dieWithParent(parent: number): void {
   tellKernel(parent)
@@ -27,6 +27,6 @@ export function dieWithParent(parent: number): void {
 
 function tellKernel(parent: number): void {
   setParentDeathSignal('SIGKILL')
-  // If the parent has died before, no signal comes. Other systems send none.
+  // No signal comes if the parent has already died, or on systems other than Linux.
   if (process.ppid !== parent) exitAtOnce(exitCodes.failed)
 }

@@ -1,4 +1,7 @@
-/** What a kid decides: who gets its slots, and what its parent hears. `step(book, event)` returns what to do. Read it from top to bottom. */
+/**
+ * The slot scheduler of a kid: decides which work gets a slot and what to report to the parent.
+ * `step(scheduler, event)` returns the actions to perform.
+ */
 
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { PARKED_SEQ } from '../../../protocol/limits.js'
@@ -7,26 +10,28 @@ import { hasNews, news, touch } from './news.js'
 import type { Action, Book, ConnectionRecord, Event, ReportWhen, Rules, Work } from './records.js'
 
 /*
- * One rule: a piece of work holds a slot.
- *   - A connection begins with one piece of work. For a handler that gets sockets it lasts until the connection ends.
- *   - With HTTP each request is a piece of work. So a kept connection has none between two requests: it is parked.
- *   - With HTTP/2 a connection may have several at the same time.
+ * Each unit of work holds one slot.
+ * - A connection starts with one unit. For a socket handler, it lasts until the connection ends.
+ * - In HTTP each request is a unit, so a keep-alive connection has none between requests: it is
+ *   parked.
+ * - An HTTP/2 connection may have several units at once.
  *
- * Connections in the backlog need slots too, and the parent sends orders for them. Neither may starve, so free slots go in
- * turn to the backlog and to work that waits here:
- *   - If it is the backlog's turn, the parent is told at once, and the slot is kept for its order for a moment.
- *   - If an order was answered with 0 because no slot was free, the next one is owed to the backlog, if connections still
- *     wait there.
+ * Connections in the backlog need slots too, and the parent sends orders for them. So that neither
+ * side starves, free slots alternate between the backlog and work that waits here:
+ * - On the backlog's turn, the parent is notified at once and the slot is briefly reserved for its
+ *   order.
+ * - If an order was answered with 0 for lack of a slot, the next free slot is owed to the backlog,
+ *   provided that it is not empty.
  *
- * The parent counts connections, not pieces of work. An order may take a slot that further work of a connection has. Then the
- * work of the new connection waits.
+ * The parent counts connections, not units of work. So an order may take a slot that an HTTP/2
+ * stream is using, and the new connection's work then waits.
  *
- * The book belongs to the caller and is changed in place. Nothing else is read or written: no clock, no descriptor.
+ * The caller owns the state, which is mutated in place. There is no I/O and no clock here.
  */
 
 const nothing: Action[] = []
 
-/** A book without connections. */
+/** Creates the state of a kid without connections. */
 export function newBook(rules: Rules): Book {
   return {
     rules,
@@ -38,18 +43,18 @@ export function newBook(rules: Rules): Book {
   }
 }
 
-/** Whether an order may accept a connection. */
+/** Whether there is a slot for a new connection. */
 export function isFree({ rules, working }: Book): boolean {
   return rules.stretches || working < (rules.inTurn ? 1 : rules.slots)
 }
 
-/** Whether the parent knows of a slot for the standing order, and so waits for the answer. */
+/** Whether the parent knows of a free slot, and so expects an answer to the standing order. */
 export function isDue({ standing, toldWorking, rules }: Book): boolean {
   if (standing === undefined) return false
   return rules.stretches || toldWorking < (rules.inTurn ? 1 : rules.slots)
 }
 
-/** Handles one event. Returns what to do, in order. */
+/** Handles one event. Returns the actions to perform, in order. */
 export function step(book: Book, event: Event): Action[] {
   switch (event.type) {
     case 'accept':
@@ -58,7 +63,7 @@ export function step(book: Book, event: Event): Action[] {
     case 'next':
       if (!book.takesOrders) return [accept(book, event)]
       book.standing = event
-      // A kid that blocks looks for it when it has read its commands.
+      // A blocking kid handles the standing order after it has read all its commands.
       return !book.rules.inTurn && isDue(book) && isFree(book) ? [accept(book, event)] : nothing
     case 'accepted':
       return answer(book, event)
@@ -138,11 +143,11 @@ export function step(book: Book, event: Event): Action[] {
     case 'tell':
       return say(book, event.status)
     case 'report':
-      // If there is an order for a slot that is free again, its answer goes with that.
+      // If a slot is free for the standing order, the report goes out with its answer.
       return book.standing !== undefined && isFree(book) ? [accept(book, book.standing)] : say(book)
     case 'wake':
       if (book.keptUntil === undefined) return nothing
-      // Timers of Node.js may come up to 2 ms early. Nobody else would give the slot back.
+      // Node.js timers can fire up to 2 ms early. Set another one, or the slot would stay reserved.
       if (event.now < book.keptUntil) return [{ type: 'wake', at: book.keptUntil }]
       book.keptUntil = undefined
       return share(book)
@@ -154,7 +159,8 @@ export function step(book: Book, event: Event): Action[] {
 function accept(book: Book, order: OrderCommand): Action {
   book.standing = undefined
   const { rules, working, takesOrders } = book
-  // Beyond its slots a kid accepts one connection in each turn of its event loop. So it takes none while it computes.
+  // Beyond its slots, a kid accepts one connection per event loop turn, and so none while it is
+  // computing.
   const free = Math.max(rules.stretches ? 1 : 0, rules.slots - working)
   const count = order.type === 'queue' ? order.count : Math.min(order.count, free)
   return { type: 'accept', order, count: takesOrders ? count : 0 }
@@ -166,7 +172,7 @@ function answer(
 ): Action[] {
   const { seq } = order
   const left = order.count - count
-  // A standing order lasts for the next free slots, unless there is nothing to accept any more.
+  // A standing order stays open for further slots, unless the backlog is empty.
   const lasts = order.type === 'next' && count > 0 && left > 0 && code === ''
   const isDry = count < tried
   const said = say(
@@ -187,7 +193,7 @@ function answer(
   return [...said, ...share(book), ...dueNow(book)]
 }
 
-/** Gives free slots to the backlog and to work that waits, in turn. `isEmpty`: nobody waits in the backlog. */
+/** Assigns free slots alternately to the backlog and to waiting work. */
 function share(book: Book, isEmpty = false): Action[] {
   const actions: Action[] = []
   const isFull = () =>
@@ -203,7 +209,7 @@ function share(book: Book, isEmpty = false): Action[] {
     const work = connection.waits.shift() as Work
     count(book, connection)
     actions.push({ type: 'begin', connection, work })
-    // Its next piece of work waits behind that of others.
+    // Round robin: the connection's next unit of work goes to the back of the queue.
     if (connection.waits.length > 0) book.queue.push(connection)
     book.isBacklogsTurn = true
   }
@@ -211,8 +217,8 @@ function share(book: Book, isEmpty = false): Action[] {
 }
 
 /**
- * Gives work of a connection a slot, if one is free and nobody waits for it. This and `returnSlot` are all that most requests need.
- * So the shell calls them itself, and makes no event for that.
+ * Takes a slot for a connection's work if one is free and nothing is waiting. This and `returnSlot`
+ * are the fast path of most requests, so the loop calls them directly instead of creating events.
  */
 export function takeSlot(book: Book, connection: ConnectionRecord): boolean {
   if (!canTakeSlot(book)) return false
@@ -220,18 +226,21 @@ export function takeSlot(book: Book, connection: ConnectionRecord): boolean {
   return true
 }
 
-/** Whether work would begin at once. */
+/** Whether new work would start immediately. */
 export function canTakeSlot(book: Book): boolean {
   const kept = Number(book.keptUntil !== undefined) + Number(book.isOwed)
   return book.queue.length === 0 && book.most - book.working - book.further > kept
 }
 
-/** Whether a slot is free, though it may be kept for the backlog. */
+/** Whether a slot is free, even if it is reserved for the backlog. */
 export function hasFreeSlot(book: Book): boolean {
   return book.working + book.further < book.most
 }
 
-/** Takes back the slot of a request, if nobody waits for it and the parent has not heard of that. If not, feed `end`. */
+/**
+ * Releases a request's slot if nothing is waiting and the parent never learned that it was taken.
+ * On false, dispatch `end` instead.
+ */
 export function returnSlot(book: Book, connection: ConnectionRecord): boolean {
   if (connection.works > 1 || connection.told !== 'parked' || connection.isChanged) return false
   if (book.queue.length > 0 || book.standing !== undefined) return false
@@ -241,7 +250,7 @@ export function returnSlot(book: Book, connection: ConnectionRecord): boolean {
   return true
 }
 
-/** A further piece of work of a connection has a slot. */
+/** Updates the counters when a unit of the connection's work gets a slot. */
 function count(book: Book, connection: ConnectionRecord): void {
   if (connection.works++ > 0) book.further++
   else {
@@ -263,13 +272,17 @@ function endWork(book: Book, connection: ConnectionRecord, isBrief: boolean): Ac
   if (!connection.isChanged) {
     return book.standing === undefined ? begun : [...begun, ...dueNow(book)]
   }
-  // A client may send its next request in a moment. So the parent need only hear soon of a free slot if connections wait.
+  // The client may send its next request right away, so report the free slot promptly only if the
+  // backlog is not empty.
   return [...begun, { type: 'reportSoon', when: soonIfFree(book, isBrief ? 'later' : 'ifAwaited') }]
 }
 
-/** Reports work as waiting that has waited until now, so that the parent says whether other kids have room. */
+/**
+ * Briefly reports a request that has just started as waiting, so that the parent replies whether
+ * other kids have room.
+ */
 function tellOfWait(book: Book, connection: ConnectionRecord): Action[] {
-  // The parent counts connections. This one has other work in a slot.
+  // The parent counts connections, and this one has other work in a slot.
   if (connection.works > 1) return nothing
   connection.works = 0
   book.waiting++
@@ -281,7 +294,7 @@ function tellOfWait(book: Book, connection: ConnectionRecord): Action[] {
   return [...said, ...reportIf(book)]
 }
 
-/** Takes a connection out of the book, with all its work. */
+/** Removes a connection and all its work. */
 function remove(book: Book, connection: ConnectionRecord): void {
   connection.told = undefined
   if (connection.waits.length > 0) {
@@ -301,11 +314,11 @@ function leaveQueue(book: Book, connection: ConnectionRecord): void {
   if (connection.works === 0) book.waiting--
 }
 
-/** Tells the parent something, after all that it has not heard yet. */
+/** Sends statuses to the parent, preceded by all unreported changes. */
 function say(book: Book, ...statuses: Status[]): Action[] {
   const said: Action = { type: 'say', statuses: [...news(book), ...statuses] }
   if (book.standing === undefined) return [said]
-  // The parent has heard of a free slot, so it waits for the answer to the standing order.
+  // If the parent now knows of a free slot, it expects the answer to the standing order.
   return [said, ...dueNow(book)]
 }
 
@@ -318,8 +331,8 @@ function reportIf(book: Book): Action[] {
 }
 
 /**
- * The parent should hear soon if it waits for the answer to an order, or if the kid has nothing left to do. It should also
- * hear soon if it believes that the kid is full and half of the slots are free again.
+ * A report is urgent if the parent expects the answer to an order, if the kid has become idle, or
+ * if the parent thinks that the kid is full while half of its slots are free.
  */
 function soonIfFree(book: Book, soon: ReportWhen): ReportWhen {
   const { rules, toldWorking, working } = book

@@ -1,4 +1,7 @@
-/** What the parent of a kid has not heard yet: the difference between what it was told and what is true. */
+/**
+ * Computes the status lines that bring the parent up to date: the difference between the reported
+ * state and the actual one.
+ */
 
 import { PARKED_SEQ } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
@@ -6,17 +9,17 @@ import type { Book, ConnectionRecord } from './records.js'
 
 type Line = Extract<Status, { type: 'done' | 'cut' | 'skip' | 'park' | 'resume' }>
 
-/** Lines that free slots come before those that take them. */
+/** Lines that free slots are sent before those that take them. */
 const order = ['done', 'cut', 'skip', 'park', 'resume'] as const
 
-/** A connection may not be where the parent believes it to be. */
+/** Marks a connection whose state may differ from what was last reported. */
 export function touch(book: Book, connection: ConnectionRecord): void {
   if (connection.isChanged) return
   connection.isChanged = true
   book.changed.push(connection)
 }
 
-/** Whether there is anything to tell. What has come to nothing is forgotten. */
+/** Whether there is anything to report. Discards changes that have cancelled out. */
 export function hasNews(book: Book): boolean {
   if (book.ended.length > 0 || waitingNews(book) !== undefined || book.changed.some(isUntold))
     return true
@@ -25,7 +28,7 @@ export function hasNews(book: Book): boolean {
   return false
 }
 
-/** All that the parent has not heard. Counts as told. */
+/** Returns all unreported changes, and marks them as reported. */
 export function news(book: Book): Status[] {
   const lines: Line[] = book.ended
   book.ended = []
@@ -51,7 +54,7 @@ export function news(book: Book): Status[] {
   return [...all, { type: 'waiting', count }]
 }
 
-/** One line for all connections of an order to which the same has happened. */
+/** Merges lines with the same type and order number into one. */
 function joined(lines: readonly Line[]): Line[] {
   const all: Line[] = []
   for (const type of order) {
@@ -64,15 +67,17 @@ function joined(lines: readonly Line[]): Line[] {
   return all
 }
 
-/** Whether a connection is not where the parent believes it to be, or has begun again there. */
+/**
+ * Whether the connection's state differs from the reported one, or it has started new work since.
+ */
 function isUntold({ told, works, isRenewed }: ConnectionRecord): boolean {
   if (told === undefined) return false
   return told === 'slot' ? works === 0 || isRenewed : works > 0
 }
 
 /**
- * How many requests wait, if the parent is to hear it: if none waited before or none waits now, and if the number has doubled or
- * halved. The parent only needs to know how busy the kid is, and each line costs time.
+ * The number of waiting requests, if it has changed from or to zero, doubled or halved; otherwise
+ * undefined. The parent needs only a rough figure, and each line costs time.
  */
 function waitingNews(book: Book): number | undefined {
   const { waiting: now, toldWaiting: told } = book

@@ -1,64 +1,71 @@
-/** What a book knows, what can happen to a kid, and what there is to do then. */
+/** The state, events and actions of the slot scheduler. */
 
 import type { OrderCommand } from '../../../protocol/commands.js'
 import type { Status } from '../../../protocol/statuses.js'
 
-/** A piece of work that waits for a slot. Only the caller knows what it is. */
+/** A unit of work that needs a slot. Opaque to the scheduler. */
 export type Work = object
 
-/** A connection in the book. */
+/** The scheduler's state for one connection. */
 export interface ConnectionRecord {
-  /** The order that it came with. */
+  /** The sequence number of the order that accepted it. */
   readonly seq: number
-  /** How many pieces of its work have a slot, and which ones wait for one. */
+  /** How many units of its work hold a slot, and the units that are waiting for one. */
   works: number
   readonly waits: Work[]
-  /** Where the parent believes the connection is; undefined once it is out of the book. */
+  /** The state last reported to the parent; undefined once the connection is removed. */
   told: 'slot' | 'parked' | undefined
-  /** The parent was told a label for its present work. */
+  /** A label was reported for its current work. */
   isLabelled: boolean
-  /** New work has begun since the parent last heard of it, so its time and its label begin again. */
+  /** New work has started since the last report, so the parent must reset its timer and label. */
   isRenewed: boolean
-  /** It is in `changed` of the book. */
+  /** Whether it is in the scheduler's `changed` list. */
   isChanged: boolean
 }
 
 export interface Rules {
   readonly slots: number
-  /** Work begins also without a free slot, and orders may be for more than there are. */
+  /** Slots are no limit: work starts without a free one, and orders may exceed them. */
   readonly stretches: boolean
-  /** The handler blocks, so the kid serves its connections one after another. */
+  /** The handler is blocking, so the kid serves one connection at a time. */
   readonly inTurn: boolean
-  /** The time of a connection begins again with each piece of work. */
+  /** The connection's timeout restarts with each unit of work. */
   readonly renews: boolean
-  /** How long, in milliseconds, a slot is kept for an order. */
+  /** How long a free slot is reserved for an order. */
   readonly keepsFor: number
 }
 
 export interface Book {
   readonly rules: Rules
-  /** How many pieces of work may have slots. */
+  /** How many units of work may run at once. */
   readonly most: number
-  /** Connections that have work in slots, and the slots that further work of the same connections has. */
+  /**
+   * Connections with work in a slot, and the additional slots that those connections hold (HTTP/2).
+   */
   working: number
   further: number
-  /** Connections without work in a slot, and how many of them have work that waits. */
+  /** Connections without work in a slot, and how many of those have waiting work. */
   parked: number
   waiting: number
-  /** Connections with work that waits for a slot. The first is next. */
+  /** Connections with work that is waiting for a slot, in FIFO order. */
   queue: ConnectionRecord[]
-  /** Whether orders still come, and the one for the next free slots. */
+  /** Whether the kid still takes orders, and the standing order for its next free slots. */
   takesOrders: boolean
   standing: OrderCommand | undefined
-  /** Until when a slot is kept for an order; undefined if none is. */
+  /** When the reservation of a slot for an order expires; undefined if there is none. */
   keptUntil: number | undefined
-  /** The next free slot is for the backlog: it was owed one, or it is its turn. */
+  /**
+   * The next free slot goes to the backlog, either because an order found none or because it is its
+   * turn.
+   */
   isOwed: boolean
   isBacklogsTurn: boolean
-  /** How many connections the parent believes to be in slots, and how many requests to wait. */
+  /** The values of `working` and `waiting` as the parent knows them. */
   toldWorking: number
   toldWaiting: number
-  /** Connections that may not be where the parent believes them to be, and the ends that it has not heard of. */
+  /**
+   * Connections that may have changed since the last report, and unreported ends of connections.
+   */
   changed: ConnectionRecord[]
   ended: Ended[]
 }
@@ -67,46 +74,52 @@ export type Ended = Extract<Status, { type: 'done' | 'cut' | 'skip' }>
 
 export type Event =
   | OrderCommand
-  /** What came of `accept`. `code`: why there were not more, if the system had a reason. */
+  /** The result of an `accept` action. `code` is the errno that ended it early, or empty. */
   | { type: 'accepted'; order: OrderCommand; tried: number; count: number; code: string }
-  /** A connection needs a slot for a piece of work. */
+  /** A connection requests a slot for a unit of work. */
   | { type: 'ask'; connection: ConnectionRecord; work: Work }
-  /** A piece of work has not ended in the call that it began in, so the parent must hear of it. */
+  /** A unit of work did not finish synchronously, so it must be reported. */
   | { type: 'stays'; connection: ConnectionRecord }
-  /** A piece of work has ended that had a slot. `isBrief`: in the call that it began in. */
+  /** A unit of work that held a slot has ended. `isBrief`: it finished synchronously. */
   | { type: 'end'; connection: ConnectionRecord; isBrief: boolean }
-  /** A piece of work waits no longer. */
+  /** A waiting unit of work is cancelled. */
   | { type: 'withdraw'; connection: ConnectionRecord; work: Work }
-  /** A connection is complete, with all its work. */
+  /** A connection and all its work are complete. */
   | { type: 'over'; connection: ConnectionRecord; how: Ended['type'] }
-  /** A connection lives on without a slot. */
+  /** A connection stays open without a slot. */
   | { type: 'detach'; connection: ConnectionRecord }
   | { type: 'label'; connection: ConnectionRecord; text: string }
-  /** The answer to `look`. */
+  /** The result of a `look` action: whether any backlog has connections. */
   | { type: 'looked'; anyWait: boolean; now: number }
-  /** The work that a connection has just begun had waited, because this kid was busy, and the parent may not know it. */
+  /**
+   * The work that has just started was delayed because this kid was busy, and the parent may not
+   * know that.
+   */
   | { type: 'waited'; connection: ConnectionRecord }
-  /** The standing order, if there is one, is to be answered with 0. */
+  /** Answer the standing order, if any, with 0. */
   | { type: 'decline' }
-  /** There will be no more orders. */
+  /** The kid is draining and takes no more orders. */
   | { type: 'leave' }
-  /** Anything else that the parent is to hear. */
+  /** Send any other status to the parent. */
   | { type: 'tell'; status: Status }
-  /** It is time to tell the parent what has changed. */
+  /** Send the unreported changes now. */
   | { type: 'report' }
-  /** The time that was asked for with `wake` has come, more or less: a wake may be early, late or one too many. */
+  /** The timer of a `wake` action has fired. It may be early, late or spurious. */
   | { type: 'wake'; now: number }
 
 export type Action =
-  /** Accept up to `count` connections, and say what came of it: `accepted`. */
+  /** Accept up to `count` connections, then dispatch `accepted`. */
   | { type: 'accept'; order: OrderCommand; count: number }
-  /** The work has a slot. */
+  /** Start work that now has a slot. */
   | { type: 'begin'; connection: ConnectionRecord; work: Work }
-  /** Find out whether connections wait at the listeners, and say so: `looked`. */
+  /** Poll the listeners for waiting connections, then dispatch `looked`. */
   | { type: 'look'; isUrgent: boolean }
   | { type: 'say'; statuses: Status[] }
   | { type: 'reportSoon'; when: ReportWhen }
   | { type: 'wake'; at: number }
 
-/** When to `report`: in this turn of the event loop, in this turn if connections wait, or within some milliseconds. */
+/**
+ * When to dispatch `report`: in this event loop turn, in this turn only if the backlog is not
+ * empty, or within a few milliseconds.
+ */
 export type ReportWhen = 'now' | 'ifAwaited' | 'later'

@@ -1,24 +1,24 @@
-/** A set for objects that come and go with connections, in the order in which they came. Used by every kid. */
+/** An insertion-ordered set, backed by an array, for short-lived objects such as connections. */
 
-/** With fewer free places than this, the array is not put together. */
+/** The array is not compacted while it has fewer holes than this. */
 const fewFree = 32
 
 /*
- * A `Set` takes a new table every few changes, and its old table refers to the new one. After a major collection of V8 the
- * old table lies in the old generation. There it keeps the new one, with the connections in it, and so does each table
- * after that. So every connection lived until the next major collection, and a kid took a third longer for each. This set
- * keeps its array.
+ * A `Set` allocates a new hash table every few changes, and the old table points to the new one.
+ * After a major GC, an old table sits in V8's old generation and retains all later tables and their
+ * members. So every connection survived until the next major GC, and each took a third longer. This
+ * set reuses one array.
  */
 export class ArraySet<T extends object> {
-  /** How many members there are. Only the set changes it. */
+  /** The number of members. Read-only for callers. */
   size = 0
-  /** The key of a member's place in the array. */
+  /** The property in which each member stores its array index. */
   readonly #at = Symbol('at')
   readonly #places: (T | undefined)[] = []
-  /** Before this place all are free. */
+  /** All entries before this index are holes. */
   #first = 0
 
-  /** The member that came first. */
+  /** The oldest member. */
   get first(): T | undefined {
     while (this.#first < this.#places.length && this.#places[this.#first] === undefined) {
       this.#first++
@@ -30,7 +30,7 @@ export class ArraySet<T extends object> {
     return (member as Placed)[this.#at] !== undefined
   }
 
-  /** Adds a member at the end. Does nothing if it is there. */
+  /** Appends a member, unless it is already in the set. */
   add(member: T): void {
     if ((member as Placed)[this.#at] !== undefined) return
     if (this.#places.length >= 2 * this.size + fewFree) this.#putTogether()
@@ -39,7 +39,7 @@ export class ArraySet<T extends object> {
     this.size++
   }
 
-  /** Returns false if it was not there. */
+  /** Returns false if it was not a member. */
   delete(member: T): boolean {
     const place = (member as Placed)[this.#at]
     if (place === undefined) return false
@@ -53,7 +53,10 @@ export class ArraySet<T extends object> {
     for (const member of this) this.delete(member)
   }
 
-  /** The first first. Members may be added and deleted meanwhile; those deleted are left out, and those added too. */
+  /**
+   * Iterates in insertion order. Members that are added or deleted during the iteration are
+   * skipped.
+   */
   *[Symbol.iterator](): Iterator<T> {
     for (const member of this.#places.slice(this.#first)) {
       if (member !== undefined && this.has(member)) yield member
@@ -67,7 +70,7 @@ export class ArraySet<T extends object> {
       this.#places[length] = member
       ;(member as Placed)[this.#at] = length++
     }
-    // The array keeps its memory. What lies behind its end would be kept too.
+    // Truncating keeps the backing store, so clear the tail or it would retain those members.
     this.#places.fill(undefined, length)
     this.#places.length = length
     this.#first = 0

@@ -1,4 +1,6 @@
-/** What a handler module offers and what it gets: the types users write against. */
+/**
+ * The public types for handler modules: what a module exports, and the `kid` object that it gets.
+ */
 
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
@@ -13,80 +15,90 @@ export interface KidListener {
   readonly address: string
 }
 
-/** What a kid can do; given to the handler with each connection, and to `setup` and `teardown`. */
+/**
+ * The kid's API. Passed to the handler with each connection, and to hooks such as `setup` and
+ * `teardown`.
+ */
 export interface Kid {
   /** The kid's number, as in the log and the scoreboard. */
   readonly number: number
   /**
-   * Its place in the pool, from 0. Kids that stay have different places; a kid that replaces another takes over its place.
+   * The kid's position in the pool, from 0. Unique among kids that are not being replaced; a
+   * replacement inherits the index.
    */
   readonly index: number
-  /** 1 for the kids of the first start; one more with each reload. */
+  /** 1 for the first kids, and incremented by each reload. */
   readonly generation: number
-  /** Logs through the parent, marked with the kid's number. */
+  /** A logger whose lines go to the parent's log, tagged with the kid's number. */
   readonly log: Logger
   /** The listener this connection came from; the first one in `setup` and `teardown`. */
   readonly listener: KidListener
-  /** Aborted when the kid begins to drain: finish what you have. */
+  /** Aborted when the kid starts to drain. Finish the work in progress. */
   readonly signal: AbortSignal
   /**
-   * Aborted when the client of this connection has gone: the client has reset the connection, or the socket has closed
-   * before the handler was done. If a client has only ended its side, it may still wait for the answer, so it has not gone.
-   * If nothing reads the socket, it takes up to a second to find out. In `setup` and `teardown` it is never aborted.
+   * Aborted when this connection's client disconnects: it reset the connection, or the socket
+   * closed before the handler was done. A half-close does not count, because the client may still
+   * be waiting for the response. If the socket has no reader, detection takes up to a second. Never
+   * aborted in `setup` and `teardown`.
    */
   readonly gone: AbortSignal
   /**
-   * How many milliseconds ago the client of this connection has last sent something. Ask as soon as you are called: then it is how
-   * long the client has waited for a kid, at least. `undefined` for Unix sockets, in `setup` and `teardown`, and except on Linux.
+   * Milliseconds since this connection's client last sent data. Read at the start of the handler,
+   * it is a lower bound of the time that the client waited for a kid. Linux only; `undefined`
+   * elsewhere, for Unix sockets, and in `setup` and `teardown`.
    */
   readonly waited: number | undefined
   /**
-   * Says what this connection is doing. The scoreboard shows it, and the log does if this kid has to be killed. Cut to
-   * about 50 printable ASCII characters. It does nothing once the connection is complete, and in `setup` and `teardown`.
+   * Describes what this connection is doing, for the scoreboard and for the log if the kid has to
+   * be killed. Truncated to about 50 printable ASCII characters. Has no effect after the connection
+   * is complete, or in `setup` and `teardown`.
    */
   label(text: string): void
   /** Asks the whole server to stop: gracefully, or with `{ now: true }` at once. */
   shutdown(how?: { now?: boolean }): void
-  /** Makes this kid leave: it takes no more orders and finishes what it has. Another kid takes its place. */
+  /**
+   * Drains this kid: it takes no more orders and finishes its connections. Another kid replaces it.
+   */
   recycle(): void
   /**
-   * Whether connections wait at this kid's listeners while the kid has no free slot. If so, close connections that are only
-   * kept alive. Asks the kernel without blocking, and only if no slot is free.
+   * Whether connections are waiting in a backlog while this kid has no free slot. If so, close idle
+   * keep-alive connections. Never blocks, and polls the listeners only if no slot is free.
    */
   waiting(): boolean
   /**
-   * Calls `listener` each time connections wait and no kid has a free slot, so that you can close connections that are only
-   * kept alive. Returns a function that ends this.
+   * Calls `listener` whenever connections are waiting and no kid has a free slot, so that you can
+   * close idle keep-alive connections. Returns a function that unsubscribes.
    */
   onPressure(listener: () => void): () => void
   /**
-   * Frees the slot of a connection that lives long, such as a WebSocket or a stream of events. The kid still supervises the
-   * connection: it counts it, asks for its status for the scoreboard, and tells it to end when the kid drains. The kid
-   * leaves when its last detached connection has ended, or is killed when its time to leave is over. Call this once for
-   * each socket, as soon as you know that it will live long.
+   * Frees the slot of a long-lived connection, such as a WebSocket or an event stream. The kid
+   * still counts the connection, shows its status on the scoreboard, and asks it to close when
+   * draining. A draining kid exits after its last detached connection, or is killed at its
+   * deadline. Call this once per socket, as soon as you know that it is long-lived.
    *
-   * Throws Error if the socket is not a connection of this kid, is already detached, or has ended. Throws Error too if the
-   * kid already has `maxDetached` such connections; the connection then keeps its slot.
+   * Throws if the socket is not a connection of this kid, is already detached, or has ended. Also
+   * throws if the kid already has `maxDetached` such connections; the connection then keeps its
+   * slot.
    */
   detach(socket: Socket, detached: Detached): void
 }
 
-/** A connection without a slot: what the kid asks it and tells it. */
+/** The callbacks through which the kid manages a detached connection. */
 export interface Detached {
-  /** One line on what the connection is doing, for the scoreboard. Cut to about 40 printable ASCII characters. */
+  /** A one-line status for the scoreboard. Truncated to about 40 printable ASCII characters. */
   status(): string
   /**
-   * Asks the connection to end: say goodbye and close the socket. The kid waits for that until `stopTimeout`. Called once.
-   * `reason` is `drain` (the parent stops, reloads or recycles), `recycle` (the handler asked for it), `SIGTERM` or `quit`.
-   * After `quit` the socket is destroyed at once.
+   * Called once to ask the connection to close gracefully. The kid waits up to `stopTimeout`.
+   * `reason` is `drain` (a stop, a reload, or recycling by the parent), `recycle` (requested by the
+   * handler), `SIGTERM` or `quit`. After `quit` the socket is destroyed immediately.
    */
   terminate(reason: string): void
 }
 
 /**
- * Serves one connection. The connection is complete when two things are true: what the handler returned has settled, and
- * the socket has closed, or our side has ended and nothing reads the socket. If the handler throws or rejects, the kid logs
- * the error, destroys the socket and goes on.
+ * Serves one connection. It is complete when the handler's result has settled and the socket has
+ * either closed, or been ended and has no reader. If the handler throws or rejects, the kid logs
+ * the error, destroys the socket and continues.
  */
 export type Handler = (socket: Socket, kid: Kid) => unknown
 
@@ -97,21 +109,24 @@ export interface HandlerModule {
   /** Awaited in each kid, before the other hooks. */
   preload?: (kid: Kid) => unknown
   /**
-   * Awaited after `preload`, only with the option of that name: do what makes the first requests of the kid fast. Here `kid`
-   * can only log.
+   * Warms up the kid, so that its first requests are fast. Awaited after `preload`, and only with
+   * the option `preload`. Here `kid` can only log.
    */
   warm?: (kid: Kid) => unknown
-  /** Requests that the kid answers itself before `warm`, only with the option `preload` and HTTP: `GET /`. */
+  /**
+   * Requests such as `GET /` that the kid sends to itself before `warm`. Only with HTTP and the
+   * option `preload`.
+   */
   warmRequests?: readonly string[]
   /** Awaited in each kid, before `setup`. */
   afterFork?: (kid: Kid) => unknown
-  /** Awaited before the kid says that it is up, within `readyTimeout`. */
+  /** Awaited before the kid reports ready, within `readyTimeout`. */
   setup?: (kid: Kid) => unknown
   /** Awaited before the kid exits, within `stopTimeout`. */
   teardown?: (kid: Kid) => unknown
-  /** Replaces the option of the same name for plain connections: true is `on`, false is `off`. */
+  /** Overrides the option of the same name for plain TCP: true means `on`, false means `off`. */
   allowHalfOpen?: boolean
 }
 
-/** A handler module whose default export was not checked yet. */
+/** A handler module whose default export has not been validated yet. */
 export type LoadedModule = Omit<HandlerModule, 'default'> & { default: unknown }

@@ -1,11 +1,14 @@
-/** What a kid does at its very end, for parts of this package that have something to tell the parent then. */
+/**
+ * Hooks that run just before a kid exits, for features that must send a final message to the
+ * parent.
+ */
 
 import { lastWordsOfKid } from './shared-names.js'
 
 /** Functions that are awaited after `teardown`, while messages can still be sent. */
 export type LastWords = Set<() => unknown>
 
-/** Has a kid call something at its end. */
+/** Registers an exit hook on a kid. */
 export function atTheEndOf(kid: object, say: () => unknown): void {
   ;(kid as { [lastWordsOfKid]?: LastWords })[lastWordsOfKid]?.add(say)
 }

@@ -1,4 +1,4 @@
-/** The log that the handler of a kid writes to. Opened on first use. */
+/** The logger behind `kid.log`. */
 
 import { createRequire } from 'node:module'
 import type { Logger, pino } from 'pino'
@@ -6,8 +6,8 @@ import type { Logger, pino } from 'pino'
 let log: Logger | undefined
 
 /**
- * Opened on first use: pino takes 20 ms to load, and a kid should be up before that. It writes to standard error at once.
- * The parent reads the lines there, adds the kid's number and writes them to its own log.
+ * Created on first use, because pino takes 20 ms to load. It writes synchronously to stderr, from
+ * which the parent copies the lines to its own log and adds the kid's number.
  */
 export function openLog(level: string): Logger {
   if (log === undefined) {

@@ -1,9 +1,9 @@
-/** Decides since when a client may be asked to hurry, from bytes and time alone. Used for the requests of HTTP and SCGI. */
+/** The minimum upload rate for HTTP and SCGI requests. Pure. */
 
 /**
- * Returns when a request counts as begun, after `bytes` more of it have come. Before, that was `since`. Each `leastRate` bytes
- * move it on by a second, but never past `now`. So a client that keeps to the rate never comes to the end of its time, and one
- * that has sent much at once cannot rest on that for longer than any other. All times are in milliseconds.
+ * Moves the start of a request's timeout forward by one second per `minBytesPerSecond` received,
+ * but never past `now`. So a client that keeps up the rate never times out, and a burst earns no
+ * credit for the future. Times are in milliseconds.
  */
 export function begunAfter(since: number, bytes: number, now: number, leastRate: number): number {
   return Math.min(now, since + (bytes / leastRate) * 1_000)

@@ -1,4 +1,7 @@
-/** One connection of a kid: what the book knows of it, when its work has a slot, and how it ends. */
+/**
+ * The runtime's side of one connection: its scheduler record, its slot, its timeouts and its
+ * completion.
+ */
 
 import type { Socket } from 'node:net'
 import { returnSlot } from '../book/book.js'
@@ -13,7 +16,7 @@ import { isRequest, type Overload } from './overload.js'
 import { beforeKill, lookForEnd, stopsWithin, worksFor } from './overtime.js'
 import type { World } from './world.js'
 
-/** What all connections of a kid share. */
+/** State shared by all connections of a kid. */
 export interface Owner {
   readonly loop: {
     readonly book: book.Book
@@ -25,20 +28,20 @@ export interface Owner {
   readonly settings: Inheritance['settings']
   readonly delays: Delays
   readonly crowd: Crowd
-  /** Whether the parent knows of parked connections. Otherwise each connection keeps its slot to its end. */
+  /** Whether the parent supports parking. If not, each connection holds its slot until it ends. */
   readonly parks: boolean
-  /** Whether the parent knows how connections end. */
+  /** Whether the parent supports the statuses `cut` and `skip`. */
   readonly hasEnds: boolean
-  /** All that are not detached, and those whose sockets have not closed yet. */
+  /** All connections that are not detached, plus completed ones whose sockets are still open. */
   readonly sockets: ArraySet<Connection>
-  /** Whether there is work without a slot while other kids have room. */
+  /** Whether the kid runs more work than it has slots while other kids have room. */
   readonly isOverfull: boolean
-  /** Called each time the last of these has gone. */
+  /** Called whenever `sockets` becomes empty. */
   readonly onNone: () => void
 }
 
 export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
-  // What the book knows. Each connection begins with one piece of work in a slot.
+  // The scheduler's record. A connection starts with one unit of work in a slot.
   readonly seq: number
   works = 1
   readonly waits: Work[] = []
@@ -50,37 +53,37 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
   readonly listener: KidListener
   /** The connection's descriptor, valid while the connection is open. */
   readonly fd: number | undefined
-  /** Serves the connection. Set as soon as the connection has begun. */
+  /** The protocol's side of the connection. Set by `start`. */
   held: Held | undefined
   /** False once the connection is complete or detached. */
   isOpen = true
-  /** How many of its requests wait in the queue of an overload. */
+  /** How many of its requests are in the overload queue. */
   queued = 0
-  /** A look has found the connection before, so it has lasted a while. */
+  /** Set by the first periodic check, so that the next one knows that the connection is not new. */
   isSeen = false
   isAtWork: (() => boolean) | undefined
   worksOn: (() => boolean) | undefined
   rests: ((isQuiet: boolean) => boolean) | undefined
-  /** Its latest work. */
+  /** The unit of work that started last. */
   lastWork: Work | undefined
   readonly #all: Owner
-  /** The latest work is still in the call that it has begun in, and the parent has not heard of it. */
+  /** The latest work is still in its synchronous call, and has not been reported to the parent. */
   #isBrief = false
-  /** The work that the connection began with: whether it goes on, and its limits. */
+  /** Whether the connection's initial work is still running. The timers below limit it. */
   #isFirst = true
   #isStarting = false
   #limit: object | undefined
   #firstByte: object | undefined
   /** Called when a detached connection is complete. */
   #onEnd: (() => void) | undefined
-  /** How the parent hears of the end. */
+  /** The status with which the end is reported. */
   #ending: book.Ended['type'] = 'done'
   #isComplete = false
-  /** It would be complete, but the app still works for it. */
+  /** Completion is waiting for the app to stop working. */
   #isAwaited = false
-  /** Until when the app may work if its client has gone. */
+  /** When the app must stop working if the client has disconnected. */
   #worksUntil = Number.POSITIVE_INFINITY
-  /** The socket has closed meanwhile. */
+  /** The socket closed while completion was waiting for the app. */
   #hasClosed = false
   #gone: AbortController | undefined
   #isGone = false
@@ -92,14 +95,17 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     this.fd = fd
   }
 
-  /** The connection was accepted for the queue of an overload, so it has no slot. Call before `start`. */
+  /**
+   * Marks a connection that was accepted into the overload queue, and so has no slot. Call it
+   * before `start`.
+   */
   beginParked(): void {
     this.works = 0
     this.told = 'parked'
     this.#isFirst = false
   }
 
-  /** Begins to serve. */
+  /** Starts the timeouts and the protocol. */
   start(held: Held): void {
     this.held = held
     const { settings, world } = this.#all
@@ -132,7 +138,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     else loop.ask(this, work)
     const { shedAfter } = settings
     if (work.state !== 'waits' || shedAfter === undefined) return
-    // The parent does the same with connections that wait in the backlog.
+    // The parent sheds connections in the backlog after the same time.
     work.timer = world
       .setTimeout(() => {
         this.end(work)
@@ -141,20 +147,20 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
       .unref()
   }
 
-  /** The kid's loop says that the work has a slot. */
+  /** Called by the loop when the work has been assigned a slot. */
   beginWork(work: Work): void {
     const { settings, world } = this.#all
     if (work.timer !== undefined) world.clearTimeout(work.timer)
     work.state = 'runs'
     this.lastWork = work
-    // Most work ends in the call that it begins in. That changes nothing for the parent, so it need not hear of it.
+    // Most work finishes synchronously, and then the parent need not know about it.
     this.#isBrief = true
     this.#beginTime()
     try {
       work.begin()
     } catch (error) {
-      // The app threw this. Make it an uncaught exception, as it would be without the wait; other connections must not get
-      // it.
+      // Rethrow the app's error as an uncaught exception, as it would be without the wait. It must
+      // not propagate into another connection's call.
       process.nextTick(() => {
         throw error
       })
@@ -166,7 +172,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     work.timer = world.setTimeout(() => this.#expire(work), connectionTimeout)
   }
 
-  /** The parent must hear of the work that has begun. */
+  /** Reports the current work to the parent, unless that has been done. */
   stay(): void {
     if (!this.#isBrief) return
     this.#isBrief = false
@@ -192,7 +198,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
       return
     }
     if (loop.overload.isOn) loop.overload.schedule()
-    // It was parked before, too.
+    // Synchronous work leaves the connection parked, as it was before.
     const isAsBefore = this.#isBrief
     this.#isBrief = false
     if (!returnSlot(loop.book, this)) {
@@ -202,13 +208,13 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     if (!isAsBefore && work !== undefined) loop.overload.hangUps.sweep(this.#all.sockets)
   }
 
-  /** The handler says what it is doing. */
+  /** Implements `kid.label()`. */
   label(text: string): void {
     this.stay()
     this.#all.loop.feed({ type: 'label', connection: this, text })
   }
 
-  /** The connection lives on without a slot. `onEnd` is called when it is complete. */
+  /** Releases the slot for good. `onEnd` is called when the connection is complete. */
   detach(onEnd: () => void): void {
     this.#onEnd = onEnd
     this.stay()
@@ -220,7 +226,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     this.#ending = 'cut'
   }
 
-  /** Closes the connection, because nobody waits for the response to its queued request. */
+  /** Closes the connection, because its client no longer waits for the queued request. */
   skip(): void {
     this.#ending = 'skip'
     this.held?.destroy()
@@ -239,11 +245,13 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     const { overload } = this.#all.loop
     if (this.queued > 0) return overload.clientClosed(work)
     if (this.hasGivenUp) overload.hangUps.add(work)
-    // That may have proved an overload, and moved the request into the queue.
+    // That hang-up may have triggered overload mode and moved the request into the queue.
     return this.queued > 0 && overload.clientClosed(work)
   }
 
-  /** Whether the client has reset the connection, or has closed it a while after its request. */
+  /**
+   * Whether the client has reset the connection, or closed it a while after sending its request.
+   */
   get hasGivenUp(): boolean {
     return this.isOpen && this.fd !== undefined && this.#all.world.clientIsGone(this.fd, true)
   }
@@ -259,7 +267,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     return this.#all.settings.maxKids
   }
 
-  /** A detached connection cannot be parked, so it must not take another request without a slot. */
+  /** A detached connection cannot be parked, so it must not start another request. */
   get isDetached(): boolean {
     return this.#onEnd !== undefined
   }
@@ -276,7 +284,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
 
   get isNear(): boolean {
     const { settings, world } = this.#all
-    // A balancer that says by a header who its client is connects once for each of them.
+    // A load balancer that uses the PROXY protocol opens one connection per client.
     if (settings.proxyProtocol !== 'off' || this.fd === undefined || !this.isOpen) return false
     return world.isNear(this.fd)
   }
@@ -291,7 +299,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
 
   heldUp(): void {}
 
-  /** Aborted when the client has gone. */
+  /** Implements `kid.gone`. */
   get gone(): AbortSignal {
     this.#gone ??= new AbortController()
     if (this.#isGone) this.#gone.abort()
@@ -302,7 +310,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     return this.#gone !== undefined
   }
 
-  // Called by what serves the connection.
+  // ConnectionEvents, called by the protocol.
 
   clientGone(): void {
     this.#isGone = true
@@ -313,7 +321,8 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     if (this.#isComplete || this.#isAwaited) return
     if (this.#isWorking) {
       this.#isAwaited = true
-      // An older copy of preforkd cannot tell an app that works on from one that forgets its client.
+      // An older copy of preforkd cannot distinguish an app that is still working from one that has
+      // leaked the request.
       this.#limitApp(this.worksOn === undefined ? stopsWithin : worksFor)
       this.#awaitApp()
       return
@@ -338,8 +347,8 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
       return
     }
     if (!this.#all.sockets.delete(this)) return
-    // Streams of Node.js 24 make a function that V8 keeps until its next major collection. Until then it keeps the socket, and
-    // all that the socket refers to.
+    // In Node.js 24, streams create a closure that V8 retains until the next major GC, along with
+    // the socket and everything it references. So drop these references.
     this.isAtWork = undefined
     this.worksOn = undefined
     this.held = undefined
@@ -347,7 +356,10 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     if (this.#all.sockets.size === 0) this.#all.onNone()
   }
 
-  /** The client has gone. The connection is complete when the app is done, or has had its time. */
+  /**
+   * Polls after a disconnect, and completes the connection when the app is done or its deadline has
+   * passed.
+   */
   #awaitApp(): void {
     const { world } = this.#all
     const look = () => {
@@ -364,7 +376,10 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     world.setTimeout(look, lookForEnd)
   }
 
-  /** Work begins. With one slot the parent kills the kid if that takes too long. */
+  /**
+   * Sets the deadline of new work. With one slot, the parent kills the kid if the work takes too
+   * long.
+   */
   #beginTime(): void {
     const { settings, world } = this.#all
     const { killedAfter } = settings
@@ -379,7 +394,7 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     return (this.worksOn ?? this.isAtWork)?.() === true
   }
 
-  /** The connection needs nothing of the kid any more, except perhaps its socket's end. */
+  /** Clears the connection's timers and queued requests. Its socket may still be open. */
   #free(): void {
     const { world, loop } = this.#all
     if (this.queued > 0) loop.overload.withdrawAll(this)
@@ -390,21 +405,25 @@ export class Connection implements book.ConnectionRecord, Slot, HeldEvents {
     this.isOpen = false
   }
 
-  /** The connection has had its time. With `work`, its client hears why, if it is not too late for that. */
+  /**
+   * Cuts off a connection that has timed out. With `work`, sends the client an error first if that
+   * is still possible.
+   */
   #expire(work?: Work): void {
     if (!this.isOpen) return
     this.#limitApp(stopsWithin)
-    // Its client has gone by itself.
+    // The client has already disconnected.
     if (this.#isAwaited) return
     this.cut()
     if (work?.refuse(true) !== true) this.held?.destroy()
   }
 
-  /** The client has sent nothing within firstByteTimeout. */
+  /** Enforces firstByteTimeout. */
   #cutIfSilent(): void {
-    // Not the socket of the beginning: with TLS, the connection has another one by now, which counts only what it decrypts.
+    // Use the current socket: with TLS it has been replaced by one that counts only decrypted
+    // bytes.
     const socket: Socket | undefined = this.held?.socket
-    // If the kid was blocked, bytes may have come without being read.
+    // If the event loop was blocked, bytes may have arrived unread.
     if (socket === undefined || socket.bytesRead > 0 || socket.destroyed) return
     if (this.fd === undefined || !this.#all.world.isReadable(this.fd)) this.#expire()
   }

@@ -1,4 +1,4 @@
-/** The connections of a kid: begins them, finds them, looks at them now and then, and drops them. */
+/** The set of a kid's connections: starts, finds, polls, detaches and destroys them. */
 
 import type { Socket } from 'node:net'
 import type { OrderCommand } from '../../../protocol/commands.js'
@@ -16,7 +16,7 @@ import type { Loop } from './loop.js'
 import { isQuiet, rests } from './resting.js'
 import type { World } from './world.js'
 
-/** How often, in milliseconds, to look for connections whose client has gone unnoticed. */
+/** How often to check for disconnects that no socket event has reported. */
 const lookEvery = 1_000
 
 export class Connections implements Owner {
@@ -33,7 +33,7 @@ export class Connections implements Owner {
   serve: Serve | undefined
   readonly #parts: HandleParts
   readonly #detached: DetachedConnections
-  /** For how many connections there are descriptors. */
+  /** How many connections fit within the descriptor limit. */
   readonly #fit: number
   #looking: object | undefined
 
@@ -54,7 +54,7 @@ export class Connections implements Owner {
     const limit = world.descriptorLimit()
     this.#fit = connectionsThatFit(listeners.length, limit)
     const most = parkedThatFit(maxParked, { slots, listeners: listeners.length }, limit)
-    // Those at work come before those that wait for a next request.
+    // Active connections take precedence over parked ones.
     const left = () => this.#fit - slots - loop.book.working - detached.count
     this.crowd = new Crowd(world, loop.book, stretches ? left : () => most)
   }
@@ -68,7 +68,10 @@ export class Connections implements Owner {
     return rules.stretches && working > rules.slots && this.delays.haveOthersRoom
   }
 
-  /** Whether no client waits for an answer: all that is left are connections that live long. */
+  /**
+   * Whether only idle, long-lived connections are left, so that no client is waiting for a
+   * response.
+   */
   get areResting(): boolean {
     for (const connection of this.sockets) {
       if (!connection.isOpen || !isResting(connection, this.world)) return false
@@ -77,8 +80,9 @@ export class Connections implements Owner {
   }
 
   /**
-   * Begins to serve an accepted descriptor. The connection owns the descriptor from now on. It has a slot, unless the
-   * order is for the queue. `isGone`: its client has ended it already, so it is only closed.
+   * Starts serving an accepted descriptor, which the connection then owns. It holds a slot, except
+   * for a `queue` order. With `isGone`, the client has already disconnected and the descriptor is
+   * just closed.
    */
   begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void {
     const connection = new Connection(this, order.seq, listener, isGone ? undefined : fd)
@@ -89,13 +93,13 @@ export class Connections implements Owner {
       return
     }
     this.sockets.add(connection)
-    // Others are parked, or it takes the place of one that could be.
+    // The new connection may leave too few descriptors for the parked ones.
     if (this.loop.book.rules.stretches || this.loop.book.parked > 0) this.crowd.grown()
     this.#looking ??= this.world.setTimeout(this.#look, lookEvery).unref()
     connection.start((this.serve as Serve)(fd, new KidHandle(this.#parts, connection)))
   }
 
-  /** Takes a connection out of its slot. Throws Error as `Kid.detach` says. */
+  /** Implements `Kid.detach`, including its errors. */
   detach(socket: Socket, detached: Detached): void {
     const connection = this.#find(socket)
     const held = connection?.held
@@ -117,7 +121,10 @@ export class Connections implements Owner {
     return undefined
   }
 
-  /** Tells the parent who the clients of connections in slots are. Returns how many lines that took. */
+  /**
+   * Reports the client address of each connection that holds a slot. Returns the number of lines
+   * sent.
+   */
   report(): number {
     if (!this.#parts.inheritance.features.has('clients')) return 0
     let reported = 0
@@ -131,14 +138,13 @@ export class Connections implements Owner {
     return reported
   }
 
-  /** Drops all connections at once. */
   destroyAll(): void {
     for (const { held } of this.sockets) held?.destroy()
   }
 
   /**
-   * Looks at connections that have been there for a while. Parked ones are read from, so their sockets report a client's
-   * end.
+   * Polls connections that have lasted for a full interval. Parked ones are skipped: they have a
+   * reader, so their sockets report a disconnect.
    */
   readonly #look = (): void => {
     this.#looking = undefined
@@ -147,21 +153,21 @@ export class Connections implements Owner {
       if (isOpen && isSeen && (works > 0 || waits.length > 0)) connection.held?.look?.()
       connection.isSeen = true
     }
-    // Without connections there is no timer, so an idle kid sleeps.
+    // No timer runs without connections, so an idle kid can sleep.
     if (this.sockets.size > 0) this.#looking = this.world.setTimeout(this.#look, lookEvery).unref()
   }
 }
 
-/** Whether no client waits for an answer there. False if the system does not know. */
+/** Whether the connection is idle, with no client waiting for a response. False if unknown. */
 function isResting(connection: Connection, world: World): boolean {
   const { fd, held, works, lastWork, isAtWork } = connection
   if (held?.isSilent) return true
   if (fd === undefined || works === 0) return false
-  // The client does not take what it gets.
+  // The client is not reading its output.
   if (held?.socket === undefined || held.socket.writableLength > 0) return false
-  // The requests of HTTP/2 share a connection, so the last word may be for another one.
+  // HTTP/2 multiplexes requests, so the last data sent may belong to another stream.
   if (connection.rests !== undefined) return connection.rests(isQuiet(world.agesOf(fd)))
-  // An older copy of preforkd serves the app, and does not say it.
+  // The app uses an older copy of preforkd, which does not report this.
   if (lastWork !== undefined && isAtWork === undefined) return false
   return rests(world.agesOf(fd), isAtWork !== undefined)
 }

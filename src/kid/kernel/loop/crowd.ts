@@ -1,19 +1,24 @@
-/** Parked connections that must end: all of them, or some because there are too many. */
+/**
+ * Limits the number of parked connections, and notifies protocols when some or all of them must
+ * close.
+ */
 
 import type { Book } from '../book/records.js'
 import type { World } from './world.js'
 
-/** How long, in milliseconds, to wait before ending some. A new connection may get its first request by then. */
+/** Delay before the excess is closed, in which a new connection may send its first request. */
 const thinAfter = 10
-/** If this part of the most is parked, responses announce the end of their connections. */
+/** Above this share of the limit, responses close their connections. */
 const nearAt = 0.9
-/** How many connections end for one `rebalance`. A proxy opens a new one only when its pool is empty. */
+/**
+ * How many connections one `rebalance` closes. A proxy opens a new one only when its pool is empty.
+ */
 const endsPerRebalance = 8
 
 export class Crowd {
-  /** Called when all parked connections must end. */
+  /** Called when all parked connections must close. */
   readonly unpark = new Set<() => void>()
-  /** Called with how many there are too many. */
+  /** Called with the number of connections over the limit. */
   readonly listeners = new Set<(excess: number) => void>()
   readonly #book: Book
   readonly #most: () => number
@@ -21,7 +26,10 @@ export class Crowd {
   #timer: object | undefined
   #closes = false
   #toRebalance = 0
-  /** From how many parked connections on responses announce the end of their connections. Asked for each response. */
+  /**
+   * From this many parked connections on, responses close their connections. Cached, because every
+   * response reads it.
+   */
   near: number
 
   constructor(world: World, book: Book, most: () => number) {
@@ -31,25 +39,28 @@ export class Crowd {
     this.near = most() * nearAt
   }
 
-  /** From now on none may be added: the server stops soon. */
+  /** Stops further parking, because the server is about to stop. */
   close(): void {
     this.#closes = true
     this.near = 0
   }
 
-  /** The parent wants some clients to reach other kids. Repeated requests do not add up. */
+  /** The parent wants some clients to move to other kids. Repeated requests do not add up. */
   rebalance(): void {
     this.#toRebalance = endsPerRebalance
   }
 
-  /** Whether the connection of the next response should end for that. Counts it if so. */
+  /**
+   * Whether the next response should close its connection for rebalancing. Each true result is
+   * counted.
+   */
   takeRebalance(): boolean {
     if (this.#toRebalance === 0) return false
     this.#toRebalance--
     return true
   }
 
-  /** A connection was parked, or has come. */
+  /** Call this when a connection is parked or accepted. */
   grown(): void {
     const most = this.#most()
     if (!this.#closes) this.near = most * nearAt

@@ -1,14 +1,20 @@
-/** Tells for how long a request has waited because this kid was busy, and whether other kids had room. */
+/**
+ * Measures how long a request waited because this kid was busy, and tracks whether other kids had
+ * room.
+ */
 
 import type { World } from './world.js'
 
-/** A shorter wait, in milliseconds, does not count. The kernel tells the age of what has come in steps of up to 10. */
+/** Shorter waits are ignored, because TCP_INFO ages have a resolution of up to 10 ms. */
 const longWait = 10
-/** What is read in one turn of the event loop has waited for the same reason. So one look in a millisecond is enough. */
+/**
+ * Requests that are read in the same event loop turn share one delay, so one measurement per
+ * millisecond is enough.
+ */
 const lookEvery = 1
-/** How often, in milliseconds, to note how long the kid has waited for a core. On a busy machine that takes 13 us. */
+/** How often to sample the kid's CPU wait time. A sample takes 13 us on a loaded machine. */
 const noteEvery = 20
-/** How long, in milliseconds, the parent's word that other kids have room counts, and how often the kid asks for it. */
+/** How long the parent's `room` command stays valid, and how often the kid may prompt one. */
 const roomLasts = 1_000
 const askEvery = 100
 
@@ -22,7 +28,7 @@ export class Delays {
   #roomUntil = Number.NEGATIVE_INFINITY
   #askedAt = Number.NEGATIVE_INFINITY
   #lookedAt = Number.NEGATIVE_INFINITY
-  /** For how long the kid had waited for a core in all: the latest note, and the one before it. */
+  /** The last two samples of the kid's total CPU wait time. */
   #latest: Note
   #before: Note
 
@@ -32,17 +38,17 @@ export class Delays {
     this.#before = this.#latest
   }
 
-  /** The parent says that other kids have had free slots for a while. */
+  /** Handles the parent's `room` command: other kids have had free slots for a while. */
   room(): void {
     this.#roomUntil = this.#world.now() + roomLasts
   }
 
-  /** Whether other kids had room lately. */
+  /** Whether other kids had free slots recently. */
   get haveOthersRoom(): boolean {
     return this.#world.now() < this.#roomUntil
   }
 
-  /** Whether to ask the parent for that, since a request has waited. */
+  /** Whether to report a wait now, which prompts the parent to send `room`. Rate-limited. */
   mayAsk(now: number): boolean {
     if (this.haveOthersRoom || now - this.#askedAt < askEvery) return false
     this.#askedAt = now
@@ -50,8 +56,8 @@ export class Delays {
   }
 
   /**
-   * For how many milliseconds the request has waited that begins on this connection; 0 if only for a moment, or if another one has
-   * just been looked at.
+   * How many milliseconds the request that starts on this connection has waited. Returns 0 for a
+   * short wait, or if another request has just been measured.
    */
   of(fd: number, now: number): number {
     if (now - this.#lookedAt < lookEvery) return 0
@@ -60,7 +66,7 @@ export class Delays {
     const isDue = now - this.#latest.at >= noteEvery
     if (age < longWait && !isDue) return 0
     const coreWait = this.#world.coreWait()
-    // Any other kid would have had to wait for a core too.
+    // Subtract the time spent waiting for a CPU, which any other kid would have lost too.
     const then = this.#latest.at <= now - age ? this.#latest : this.#before
     const waited = age - (coreWait - then.coreWait)
     if (isDue) {

@@ -1,4 +1,7 @@
-/** Connections that live on without a slot: counts them, asks for their status, and tells them to end when the kid drains. */
+/**
+ * Manages detached connections: counts them, collects their status, and closes them when the kid
+ * drains.
+ */
 
 import { MAX_COUNT, MAX_REPORTED } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
@@ -7,8 +10,8 @@ import type { Detached } from '../handler/handler.js'
 import type { World } from './world.js'
 
 /**
- * Clients that lose such a connection come back at once, and all of them together may overrun a database. So there is this much
- * time between two, in milliseconds, or less if they are many.
+ * The interval between two closes, shortened if there are many. Disconnected clients reconnect at
+ * once, and all of them together could overwhelm a database.
  */
 const usualGap = 100
 
@@ -25,17 +28,19 @@ export class DetachedConnections {
   readonly #world: World
   readonly #entries = new Map<number, Entry>()
   #lastId = 0
-  /** Ends a connection that must end; undefined until they must. */
+  /** Closes one connection; undefined until draining starts. */
   #end: ((id: number) => void) | undefined
-  /** Those that have not been told yet, and until when all must have been. */
+  /**
+   * The connections that have not been asked to close yet, and the deadline for asking them all.
+   */
   #untold = new Set<number>()
   #until = 0
   #timer: object | undefined
   #together: object | undefined
 
   /**
-   * Allows at most `most` connections. `onNone` is called each time the last one has ended. `onError` gets what a function
-   * of the handler threw.
+   * `onEmpty` is called whenever the last connection ends. `onError` gets errors thrown by the
+   * handler's callbacks.
    */
   constructor(
     world: World,
@@ -56,8 +61,8 @@ export class DetachedConnections {
   }
 
   /**
-   * Takes over a connection. Returns a function to call when the connection is complete. Throws Error if there are too
-   * many.
+   * Registers a connection, and returns the function to call when it is complete. Throws if the
+   * limit is reached.
    */
   add(held: Held, detached: Detached): () => void {
     if (this.#entries.size >= this.#most) {
@@ -67,7 +72,7 @@ export class DetachedConnections {
     }
     const id = ++this.#lastId
     this.#entries.set(id, { held, detached })
-    // Later, because the handler that has just detached the connection may not be done with it.
+    // Deferred, because the handler that has just detached the connection may still be using it.
     const end = this.#end
     if (end !== undefined) this.#world.setImmediate(() => end(id))
     return () => {
@@ -78,7 +83,9 @@ export class DetachedConnections {
     }
   }
 
-  /** Reports what each connection is doing, and ends the report, which has `reported` lines already. */
+  /**
+   * Sends the status of each connection and ends the report, which already has `reported` lines.
+   */
   report(reported: number): void {
     let lines = reported
     for (const [id, { detached }] of this.#entries) {
@@ -95,8 +102,8 @@ export class DetachedConnections {
   }
 
   /**
-   * Tells the connections to end, one after another within so many milliseconds, and every connection detached later. Called
-   * again, it tells those that have not been told.
+   * Asks the connections to close, spread over `withinMs`. Also applies to connections that are
+   * detached later. Calling it again reschedules those not asked yet.
    */
   terminateAll(reason: string, within: number): void {
     if (this.#end === undefined) this.#untold = new Set(this.#entries.keys())
@@ -104,7 +111,7 @@ export class DetachedConnections {
     this.#oneByOne(this.#end === this.#drop ? this.#drop : (id) => this.#terminate(id, reason))
   }
 
-  /** Drops them one after another, in the time that `terminateAll` was given. */
+  /** Destroys the connections one by one, within the time given to `terminateAll`. */
   dropAll(): void {
     if (this.#end === this.#drop) return
     this.#untold = new Set(this.#entries.keys())
@@ -112,15 +119,15 @@ export class DetachedConnections {
   }
 
   /**
-   * Calls `end`, which ends all of them at once, at some moment of the time in which `dropAll` would drop them. Otherwise all
-   * kids would do so together.
+   * Calls `end`, which closes all connections at once, at a random point in the time that `dropAll`
+   * would take. The jitter keeps kids from doing so simultaneously.
    */
   endTogether(end: () => void): void {
     const within = this.#gapOf(this.count) * this.count
     this.#together ??= this.#world.setTimeout(end, Math.random() * within).unref()
   }
 
-  /** Drops all of them. */
+  /** Destroys all connections immediately. */
   destroyAll(): void {
     for (const { held } of this.#entries.values()) held.destroy()
   }
@@ -139,7 +146,7 @@ export class DetachedConnections {
     const begun = this.#world.now()
     let told = 0
     const next = () => {
-      // A timer may be late, and has whole milliseconds.
+      // Catch up, because timers can be late and have a resolution of 1 ms.
       const due = gap === 0 ? untold.size : 1 + Math.floor((this.#world.now() - begun) / gap)
       for (const id of untold) {
         if (told >= due) break

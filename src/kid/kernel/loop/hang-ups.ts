@@ -1,4 +1,4 @@
-/** Notices HTTP clients that hang up before they are served, counts them, and finds out if they prove an overload. */
+/** Counts HTTP clients that hang up before they are served, and feeds the overload detector. */
 
 import {
   beginWindow,
@@ -15,22 +15,22 @@ import type { Work } from '../contract.js'
 import type { World } from './world.js'
 
 /**
- * Asking the kernel whether a client is still there takes about 1 us. So a kid asks at most once in
- * this time, but for every request while it has found a hang-up within `alertForMs`.
+ * Polling a socket for a disconnect takes about 1 us. So a kid polls at most once per interval, but
+ * for every request within `alertForMs` of a hang-up.
  */
 const checkIntervalMs = 1
 const alertForMs = 1_000
 /** How many running requests one sweep checks. */
 const maxSweep = 256
 
-/** A connection, as far as it matters here. */
+/** The part of a connection that a sweep needs. */
 export interface Client {
   readonly lastWork: Work | undefined
   readonly hasGivenUp: boolean
 }
 
 export interface HangUpEvents {
-  /** Whether requests wait in the kid, or connections in a backlog. */
+  /** Whether requests are waiting in the kid, or connections in a backlog. */
   hasQueue(): boolean
   counted(): void
   provedOverload(): void
@@ -54,7 +54,7 @@ export class HangUps {
     this.#evidence = newEvidence(this.#totalsAt(world.now()))
   }
 
-  /** Whether to ask the kernel about the client of a request that has just come. */
+  /** Whether to poll the client of a new request for a disconnect. */
   isCheckDue(now: number): boolean {
     if (!this.#isDue(this.#checkedAt, now)) return false
     this.#checkedAt = now
@@ -62,7 +62,7 @@ export class HangUps {
     return true
   }
 
-  /** The same for a connection that has just been accepted. */
+  /** Whether to poll a newly accepted connection for a disconnect. */
   isAcceptCheckDue(now: number): boolean {
     if (!this.#isDue(this.#acceptCheckedAt, now)) return false
     this.#acceptCheckedAt = now
@@ -74,9 +74,9 @@ export class HangUps {
   }
 
   /**
-   * A request or its connection has ended. If the event loop is saturated, it may not poll for
-   * seconds, and would answer many clients without noticing that they have gone. So this checks
-   * those of the other running requests now and then.
+   * Called when a request or connection ends; occasionally polls the clients of the other running
+   * requests. A saturated event loop may not poll for seconds, and would answer many clients
+   * without noticing that they have disconnected.
    */
   sweep(clients: Iterable<Client>): void {
     const now = this.#world.now()
@@ -93,7 +93,9 @@ export class HangUps {
     }
   }
 
-  /** A client has hung up before it was served. Without `work`, its request was never read. */
+  /**
+   * Counts a client that hung up before it was served. Without `work`, its request was never read.
+   */
   add(work?: Work): void {
     if (work === undefined) this.requests++
     else if (work.isAbandoned) return
@@ -107,7 +109,10 @@ export class HangUps {
     if (noteHangUp(this.#evidence, totals, this.#on.hasQueue())) this.#on.provedOverload()
   }
 
-  /** The client of an accepted connection was checked. `hasGivenUp`: after it sent something. */
+  /**
+   * Records the check of an accepted connection. `hasGivenUp`: its client sent data and then hung
+   * up.
+   */
   accepted(hasGivenUp: boolean): void {
     const isDead = hasGivenUp && this.#on.hasQueue()
     if (noteAccept(this.#evidence, this.#world.now(), isDead)) this.#on.provedOverload()

@@ -1,4 +1,7 @@
-/** What a kid has inherited from the parent: descriptors and environment. Read once, before anything else. */
+/**
+ * Reads the descriptors and environment variables that a kid inherits from the parent. Runs once,
+ * at startup.
+ */
 
 import { InternalError } from '../../../errors.js'
 import { type KidSettings, kidSettingsName, launcherPid } from '../../../protocol/kid-settings.js'
@@ -7,14 +10,15 @@ import { decodeKidSettings } from '../../../protocol/read-kid-settings.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
 import { describeDescriptor } from '../../../system/sockets/socket-name.js'
 
-/** The first inherited listener has this descriptor, as LISTEN_FDS says. */
+/** SD_LISTEN_FDS_START: the descriptor of the first inherited listener. */
 const usualFirstListener = 3
 
 export type Inheritance = Readonly<ReturnType<typeof takeInheritance>>
 
 /**
- * Reads what the parent has left for the kid. Afterwards, programs that the handler starts inherit neither the descriptors
- * nor the variables. Throws InternalError if something is missing, because only the parent starts this program.
+ * Reads the kid's variables and removes them, and marks its descriptors close-on-exec, so that
+ * child processes inherit neither. Throws InternalError if anything is missing, because only the
+ * parent starts this program.
  */
 export function takeInheritance(env: NodeJS.ProcessEnv) {
   const version = take(env, names.protocol)
@@ -29,7 +33,7 @@ export function takeInheritance(env: NodeJS.ProcessEnv) {
   const { firstListenerFd: firstListener = usualFirstListener } = settings
   const number = Number(take(env, names.kid))
   const statusFd = Number(take(env, names.statusFd))
-  // For kids in other languages.
+  // These are only for kids written in other languages.
   for (const name of [names.messagesInFd, names.messagesOutFd]) delete env[name]
   const features = new Set(take(env, names.features, '').split(' '))
   const inheritance = {
@@ -38,20 +42,25 @@ export function takeInheritance(env: NodeJS.ProcessEnv) {
     generation: Number(take(env, names.generation)),
     commandFd: Number(take(env, names.commandFd)),
     statusFd,
-    /** The further lines of the protocol that the parent understands. */
+    /** The protocol extensions that the parent supports. */
     features,
-    /** By number. A program that listens itself has only those that it has asked for. */
+    /**
+     * Indexed by listener number. For a program that chooses its own addresses, only those it has
+     * claimed.
+     */
     listeners: Array.from({ length: count }, (_, number) => ({
       number,
-      // An address has colons, which separate names here. So the parent has written semicolons.
+      // LISTEN_FDNAMES is colon-separated, so the parent has replaced the colons in addresses with
+      // semicolons.
       name: listenerNames[number]?.replaceAll(';', ':') ?? '',
       fd: firstListener + number,
       address: describeDescriptor(firstListener + number),
     })),
     settings,
     /**
-     * Whether the kid takes as many connections as it has descriptors for, and its slots only say when others come first. So it
-     * is with programs that listen by themselves, because alone they have no other limit.
+     * Whether only the descriptor limit bounds the connections, and slots merely decide which kid
+     * is ordered first. True for programs that call `listen()`, which have no limit under plain
+     * node either.
      */
     stretches: features.has('more') && hasNoLimit(settings),
   }
@@ -62,12 +71,12 @@ export function takeInheritance(env: NodeJS.ProcessEnv) {
   return inheritance
 }
 
-/** Whoever closes connections in an overload has meant the slots as a limit, too. */
+/** An `overload` mode that closes connections implies that the slots are meant as a limit. */
 function hasNoLimit({ serves, given, overload }: KidSettings): boolean {
   return serves.kind === 'app' && !given.includes('slots') && overload === 'graceful'
 }
 
-/** `otherwise`: what counts if the parent is of a release that did not know the variable. */
+/** Reads and deletes a variable. `fallback` applies if an older parent does not set it. */
 function take(env: NodeJS.ProcessEnv, name: string, otherwise?: string): string {
   const value = env[name] ?? otherwise
   if (value === undefined) {

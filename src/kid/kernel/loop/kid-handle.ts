@@ -11,7 +11,7 @@ import { lastWordsOfKid, slotOfKid } from '../handler/shared-names.js'
 import type { Connection } from './connection.js'
 import type { Inheritance } from './inheritance.js'
 
-/** The parts of the kid that the handle uses. */
+/** The parts of the kid that `KidHandle` delegates to. */
 export interface HandleParts {
   readonly inheritance: Inheritance
   readonly shutdown: (graceful: boolean) => void
@@ -21,7 +21,7 @@ export interface HandleParts {
   readonly pressure: Set<() => void>
   readonly detach: (socket: Socket, detached: Detached) => void
   readonly lastWords: LastWords
-  /** Throws Error while the kid is warmed: see the feature `preload`. */
+  /** Throws during warm-up. See the feature `preload`. */
   readonly refuseIfWarmed?: (what: string) => void
 }
 
@@ -69,12 +69,12 @@ export class KidHandle implements Kid {
     return age < 0 ? undefined : age
   }
 
-  /** For the protocols of this package; see contract.ts. */
+  /** For this package's protocols. See contract.ts. */
   get [slotOfKid](): Slot | undefined {
     return this.#connection
   }
 
-  /** For the parts of this package that have something to tell; see handler/last-words.ts. */
+  /** For this package's features. See handler/last-words.ts. */
   get [lastWordsOfKid](): LastWords {
     return this.#parts.lastWords
   }
@@ -97,7 +97,8 @@ export class KidHandle implements Kid {
   }
 
   onPressure(listener: () => void): () => void {
-    // A wrapper for each call: if the same function is given twice, it is called twice, and ending one leaves the other.
+    // Wrap the listener, so that adding the same function twice makes two independent
+    // subscriptions.
     const own = () => listener()
     this.#parts.pressure.add(own)
     return () => void this.#parts.pressure.delete(own)
@@ -107,7 +108,10 @@ export class KidHandle implements Kid {
     this.#parts.detach(socket, detached)
   }
 
-  /** For features that add to this. Throws Error if the kid is only warmed, so that this would reach others. */
+  /**
+   * For features that extend the handle. Throws during warm-up, when the action must not affect
+   * other processes.
+   */
   refuseIfWarmed(what: string): void {
     this.#parts.refuseIfWarmed?.(what)
   }

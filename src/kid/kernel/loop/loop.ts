@@ -1,4 +1,7 @@
-/** Passes events to the book of a kid, and does what it says: reads commands, accepts without ever blocking, answers, begins work. */
+/**
+ * The I/O around a kid's slot scheduler: reads the parent's commands, accepts without blocking,
+ * sends statuses and starts work.
+ */
 
 import { mayAcceptAgain } from '../../../core/listeners/accept-errors.js'
 import { type Command, type OrderCommand, parseCommand } from '../../../protocol/commands.js'
@@ -19,30 +22,39 @@ import { titleWith } from './title.js'
 import type { Watching, World } from './world.js'
 
 /**
- * How many accepts may fail in one order because of single connections. More is a storm, and the parent must hear of it.
+ * How many per-connection accept errors one order tolerates. After that the kid answers, so that
+ * the parent is not kept waiting.
  */
 const mostRetries = 16
 
-/** How long, in milliseconds, a kid that blocks may keep its event loop waiting while orders come. */
+/** How long a blocking kid may serve consecutive orders without returning to its event loop. */
 const longestTurn = 50
 /**
- * How long, in milliseconds, such a kid waits for its next order before it goes back to its event loop. Under load the order
- * comes within 0.1 ms.
+ * How long a blocking kid waits for its next order before it returns to the event loop. Under load
+ * the order arrives within 0.1 ms.
  */
 const nextOrderWithin = 1
 
-/** How often, in milliseconds, the kid's title is brought up to date. A kid may serve thousands of connections a second. */
+/**
+ * The process title is updated at most this often, because a kid may serve thousands of connections
+ * per second.
+ */
 const titleEvery = 500
 
-/** What serves connections. */
+/** The receiver of accepted connections. */
 export interface Server {
-  /** For how many more connections there are descriptors. Asked only if no slots limit them. */
+  /**
+   * How many more connections fit within the descriptor limit. Read only when slots are not the
+   * limit.
+   */
   readonly room: number
-  /** Serves an accepted descriptor. `isGone`: its client has ended it already. */
+  /** Serves an accepted descriptor. `isGone`: the client has already disconnected. */
   begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void
 }
 
-/** Called for the parent's commands that are no orders. `leave`: or it is dead. */
+/**
+ * Handlers for the parent's commands other than orders. `leave` is also called if the parent dies.
+ */
 export type Commands = Record<
   Exclude<Command['type'], OrderCommand['type'] | 'ping' | 'lifo' | 'fifo'>,
   () => void
@@ -53,29 +65,34 @@ export class Loop {
   readonly world: World
   readonly reports: Reports
   readonly overload: Overload
-  /** The pipe of commands. From `start` on it is read, and keeps the process alive, except after `unref`. */
+  /**
+   * The watch on the command pipe. Once started, it keeps the process alive unless it is unref'd.
+   */
   readonly commands: Watching
-  /** When the kid has last looked whether connections wait, and whether they did. */
+  /** The time and result of the last poll of the listeners. */
   askedAt = 0
   anyWaited = false
   /** Set before the first order. */
   server: Server | undefined
   readonly #inheritance: Inheritance
   readonly #on: Commands
-  /** Whether connections that their clients have ended are skipped, and whether the end of the client's side is enough. */
+  /**
+   * Whether to skip connections whose client has disconnected, and whether a half-close counts as a
+   * disconnect.
+   */
   readonly #skips: boolean
   readonly #endCounts: boolean
   readonly #lines: LineSplitter
   readonly #buffer = Buffer.allocUnsafe(4096)
-  /** Work that has a slot and has not begun. */
+  /** Work that has a slot but has not started yet. */
   readonly #toBegin: { connection: Connection; work: Work }[] = []
   #isBeginning = false
   /** Undefined until the first order of a kid whose accepts are paced. */
   #pace: Pace | undefined
-  /** An order that waits until the kid may accept again. */
+  /** An order that pacing has postponed. */
   #postponed: { readonly order: OrderCommand; readonly timer: object } | undefined
   #wake: object | undefined
-  /** Set while the title has not been brought up to date. */
+  /** Set while a title update is pending. */
   #title: object | undefined
 
   constructor(world: World, inheritance: Inheritance, on: Commands) {
@@ -89,14 +106,18 @@ export class Loop {
     this.#inheritance = inheritance
     this.#skips = skipGone === 'on' && features.has('ends')
     this.#endCounts = serves.kind === 'handler' && serves.protocol !== 'tcp'
-    // The parent never sends a line that is too long. If one comes, the sender is not our parent, so leave.
+    // The parent never sends an overlong line. If one arrives, the sender is not our parent, so
+    // drain.
     this.#lines = new LineSplitter(this.#obey, on.leave)
     this.commands = world.watch(commandFd, this.#read)
     this.reports = new Reports(world, statusFd, this)
     this.overload = new Overload(this, inheritance)
   }
 
-  /** Something has happened. Does what the book says about it, before it returns if no work is beginning just now. */
+  /**
+   * Passes an event to the scheduler and performs its actions. Work starts before this returns,
+   * unless other work is starting.
+   */
   feed(event: Event): void {
     for (const action of step(this.book, event)) {
       switch (action.type) {
@@ -111,7 +132,8 @@ export class Loop {
           this.#acceptAtPace(action.order, action.count)
           break
         case 'begin':
-          // Work may end while it begins, and other work then has its slot. That must not begin within it.
+          // Work may finish synchronously and pass its slot on. Queue the next start, so that it
+          // does not nest.
           this.#toBegin.push(action as unknown as { connection: Connection; work: Work })
           break
         case 'look': {
@@ -129,7 +151,7 @@ export class Loop {
     if (this.#toBegin.length > 0 && !this.#isBeginning) this.#beginAll()
   }
 
-  /** Work needs a slot. If one is free, it begins before this returns. */
+  /** Requests a slot. If one is free, the work starts before this returns. */
   ask(connection: Connection, work: Work): void {
     if (this.#isBeginning || !takeSlot(this.book, connection)) {
       this.feed({ type: 'ask', connection, work })
@@ -139,22 +161,26 @@ export class Loop {
     this.#beginAll()
   }
 
-  /** Closes the listeners, so that nothing more is accepted. An order that is already on its way is answered with 0. */
+  /**
+   * Closes the listeners, so that nothing more is accepted. An order that is already in flight is
+   * answered with 0.
+   */
   leave(): void {
     if (!this.book.takesOrders) return
-    // Some numbers may be missing, which this leaves out.
+    // The array may be sparse; `forEach` skips the holes.
     this.#inheritance.listeners.forEach(({ fd }) => {
       try {
         this.world.close(fd)
       } catch {
-        // The handler has closed it, though it was not its own. What the kid has in hand is finished all the same.
+        // The handler has closed this descriptor by mistake. The kid still finishes its
+        // connections.
       }
     })
     this.feed({ type: 'leave' })
     this.#declinePostponed()
   }
 
-  /** Whether connections wait at any listener. */
+  /** Whether any listener has connections in its backlog. */
   get anyWaiting(): boolean {
     const { listeners } = this.#inheritance
     return this.book.takesOrders && listeners.some(({ fd }) => this.world.isReadable(fd))
@@ -163,12 +189,12 @@ export class Loop {
   #beginAll(): void {
     this.#isBeginning = true
     try {
-      // More may be added meanwhile.
+      // The queue may grow during the loop.
       for (let next = this.#toBegin.shift(); next !== undefined; next = this.#toBegin.shift()) {
         next.connection.beginWork(next.work)
       }
     } finally {
-      // An app may survive what is thrown here. Then later work must begin all the same.
+      // The app may survive an exception thrown here, and later work must still start.
       this.#isBeginning = false
     }
   }
@@ -176,13 +202,16 @@ export class Loop {
   #wakeAt(time: number): void {
     const { world } = this
     world.clearTimeout(this.#wake)
-    // Node.js would cut the fraction off, and wake the kid twice.
+    // Round up: Node.js would truncate the delay and wake the kid twice.
     this.#wake = world.setTimeout(this.#onWake, Math.ceil(time - world.now()))
   }
 
   readonly #onWake = (): void => this.feed({ type: 'wake', now: this.world.now() })
 
-  /** As `anyWaiting`, but asks the kernel at most once a millisecond. Asked for slots that become free. */
+  /**
+   * Like `isBacklogReadable`, but cached for a millisecond, because it is called whenever a slot
+   * becomes free.
+   */
   anyWaitingNow(): boolean {
     const now = this.world.now()
     if (now - this.askedAt >= 1) {
@@ -205,15 +234,15 @@ export class Loop {
       return
     }
     if (mayGiveMore(bytes)) return
-    // End of file, or the pipe cannot be read: either way the parent is gone.
+    // EOF or a read error: either way the parent is gone.
     this.commands.stop()
     this.#on.leave()
   }
 
   /**
-   * A connection was served without a turn of the event loop, and under load the next order is there or comes at once. So
-   * look for it right here: a turn of the loop would cost as much as the rest. Timers, signals and the log wait meanwhile,
-   * but not for longer than `longestTurn`.
+   * For blocking kids: reads the next order right after serving a connection, because under load it
+   * is already there and an event loop turn would cost as much as the connection. Timers, signals
+   * and logging are delayed by at most `maxTurnMs`.
    */
   #takeNext(): void {
     const { book, world } = this
@@ -226,7 +255,8 @@ export class Loop {
       }
       let bytes = world.read(commandFd, this.#buffer)
       if (bytes < 0) {
-        // No order came while the kid was busy. Report the end of the connection, and wait for one.
+        // No order arrived while the kid was busy. Report the finished connection, then wait for
+        // one.
         this.feed({ type: 'report' })
         if (world.waitUntil(commandFd, 'readable', nextOrderWithin) !== 'ready') break
         bytes = world.read(commandFd, this.#buffer)
@@ -234,7 +264,8 @@ export class Loop {
       if (bytes <= 0) break
       this.#lines.feed(this.#buffer, bytes)
     }
-    // The order may have come at the very end of the time. Nothing else would remind the kid of it.
+    // A standing order may have arrived just before the deadline, and nothing else would trigger
+    // it.
     if (isDue(book)) this.reports.soon('now')
   }
 
@@ -254,18 +285,21 @@ export class Loop {
         this.overload.onFifo()
         return
       case 'ping':
-        // Not by the book: there is no news, so neither the title nor a report is due.
+        // Bypass the scheduler: nothing has changed, so neither a report nor a title update is due.
         this.world.writeText(this.#inheritance.statusFd, formatStatus({ type: 'pong' }))
         return
       case 'unknown':
-        // The command of a later version. Ignore it.
+        // A command from a newer release.
         return
       default:
         this.#on[command.type]()
     }
   }
 
-  /** An order that is postponed becomes late, so the parent orders other kids meanwhile. */
+  /**
+   * Accepts now, or postpones the order. A postponed order becomes late, so the parent orders other
+   * kids meanwhile.
+   */
   #acceptAtPace(order: OrderCommand, count: number): void {
     if (count === 0 || !this.#isPaced(order)) {
       this.#accept(order, count)
@@ -288,7 +322,10 @@ export class Loop {
     this.#postponed = { order, timer }
   }
 
-  /** Slots limit other kids. If the user has set `acceptTimeout`, it may be too short for a pause. */
+  /**
+   * Only kids without a slot limit are paced. An explicit `acceptTimeout` turns pacing off, because
+   * it may be shorter than a pause.
+   */
   #isPaced({ type, listener: number }: OrderCommand): boolean {
     const { listeners, settings, stretches } = this.#inheritance
     if (!stretches || type === 'queue' || !this.overload.mayReorder) return false
@@ -337,7 +374,8 @@ export class Loop {
       const isGone = this.#skips && world.clientIsGone(fd, this.#endCounts)
       const skips = this.overload.skipsAccepted(fd, listener as KidListener, isGone)
       this.server?.begin(fd, order, listener as KidListener, skips)
-      // The rest of a batch waits for this one. Its time begins when the parent hears that this one has ended.
+      // Report now: the timeout of the next connection in the batch starts when the parent learns
+      // that this one has ended.
       if (this.book.rules.inTurn && accepted.length > 1) this.feed({ type: 'report' })
     }
   }

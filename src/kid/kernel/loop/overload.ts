@@ -1,4 +1,4 @@
-/** A kid in an overload: queues HTTP requests, and starts the newest first. */
+/** Overload mode in a kid: queues HTTP requests and starts the newest first. */
 
 import { mayReorder } from '../../../core/listeners/queue-order.js'
 import { MAX_COUNT } from '../../../protocol/limits.js'
@@ -30,13 +30,13 @@ import type { Inheritance } from './inheritance.js'
 import type { World } from './world.js'
 
 /*
- * 1. The kid counts requests whose clients hang up. If they prove an overload (hang-ups.ts), it
- *    says `overload on`. From then on HTTP requests wait here, in front of the slots.
- * 2. The parent says `lifo` to all kids, so that the others do the same, and orders them to empty
+ * 1. The kid counts requests whose clients hang up. If they indicate an overload (hang-ups.ts), it
+ *    sends `overload on`. From then on HTTP requests wait here, in front of the slots.
+ * 2. The parent sends `lifo` to all kids, so that the others do the same, and orders them to empty
  *    the backlog: see core/listeners/newest-first.ts.
- * 3. In the check phase, when all that has arrived is read, the newest requests start
- *    (request-queue.ts): as many as the slots and the event loop allow (concurrency-limit.ts).
- * 4. The kid says `overload off` when its queue has drained. When all kids have, the parent says
+ * 3. In the check phase, after all pending data has been read, the newest requests start
+ *    (request-queue.ts), as far as the slots and the event loop allow (concurrency-limit.ts).
+ * 4. The kid sends `overload off` when its queue has drained. When all kids have, the parent sends
  *    `fifo`.
  */
 
@@ -46,7 +46,7 @@ const sampleIntervalMs = 10
 const maxCpuWaitShare = 0.1
 const cpuWindowMs = 500
 
-/** What the queue needs of a connection. */
+/** The part of a connection that the queue uses. */
 export interface Connection extends ConnectionRecord {
   readonly fd: number | undefined
   readonly isOpen: boolean
@@ -57,7 +57,7 @@ export interface Connection extends ConnectionRecord {
   skip(): void
 }
 
-/** What the queue needs of the kid's loop. */
+/** The part of the kid's loop that the queue uses. */
 interface Loop {
   readonly book: Book
   readonly world: World
@@ -74,7 +74,10 @@ interface QueuedRequest {
 }
 
 export class Overload {
-  /** Whether requests are queued here: this kid is overloaded, or the parent has said `lifo`. */
+  /**
+   * Whether requests are being queued, because this kid is overloaded or the parent has sent
+   * `lifo`.
+   */
   isOn = false
   readonly hangUps: HangUps
   /** Which listeners have HTTP clients. Set once the handler or the program is loaded. */
@@ -82,22 +85,25 @@ export class Overload {
   readonly #loop: Loop
   readonly #world: World
   readonly #listeners: Inheritance['listeners']
-  /** A parent of an earlier release would kill the kid for the lines of this file. */
+  /** An older parent would kill the kid for sending the overload statuses. */
   readonly #parentUnderstands: boolean
   readonly mayReorder: boolean
   readonly #skipRule: SkipRule
   #isToldLifo = false
 
-  /** When a queue was last seen to stand. */
+  /** When a standing queue was last seen. */
   #stoodAt = Number.NEGATIVE_INFINITY
   #cpu = { at: 0, waitedMs: 0, hasRoom: false }
 
   readonly #queue = newRequestQueue<QueuedRequest>()
   readonly #queued = new Map<Work, QueuedRequest>()
-  /** How many connections were accepted for the queue, and of how many the request has been read. */
+  /**
+   * How many connections were accepted for the queue, and how many of their requests have been
+   * read.
+   */
   #expected = 0
   #arrived = 0
-  /** The requests that count against the limit, the oldest first. */
+  /** The requests that count against the concurrency limit, oldest first. */
   #running: { readonly request: QueuedRequest; readonly since: number }[] = []
   #limit = initialLimit
   #sampled = { at: 0, idleMs: 0 }
@@ -105,7 +111,7 @@ export class Overload {
   #timer: object | undefined
   #isScheduled = false
 
-  /** What the parent knows, and what it has not been told yet. */
+  /** The values last reported to the parent. */
   #reportedLevel: OverloadLevel = 'off'
   #reportedLength = 0
   #reportedHangUps = 0
@@ -124,7 +130,7 @@ export class Overload {
       provedOverload: () => {
         if (!this.mayReorder) return
         this.#stoodAt = this.#world.now()
-        // At once: a turn of the event loop may take seconds now, and would start many more requests.
+        // Report at once: this event loop turn may take seconds and start many more requests.
         this.#reportLevel()
       },
     })
@@ -135,8 +141,9 @@ export class Overload {
   }
 
   /**
-   * Whether to close an accepted connection unserved. `isGone`: the rule of `skipGone` says so. A
-   * client that has closed its side can never finish a TLS handshake, so that is skipped too.
+   * Whether to close an accepted connection without serving it. `isGone`: `skipGone` has already
+   * decided so. A client that has half-closed can never finish a TLS handshake, so it is skipped
+   * too.
    */
   skipsAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
     const kind = this.httpAt(listener)
@@ -145,10 +152,10 @@ export class Overload {
     const skipsTls = kind === 'tls' && this.isOn && this.#skipRule !== 'none'
     const skips = isGone || (skipsTls && world.pollEnd(fd) !== 'open')
     if (!skips && !hangUps.isAcceptCheckDue(world.now())) return false
-    // A health check connects and leaves without a word.
+    // A health check connects and closes without sending anything, so it does not count.
     const hasGivenUp = (skips || world.clientIsGone(fd, true)) && world.hasUnreadBytes(fd)
     hangUps.accepted(hasGivenUp)
-    // Any other is counted when its request is read.
+    // Other hang-ups are counted when their request is read.
     if (hasGivenUp && (skips || kind === 'tls')) hangUps.add()
     return skips
   }
@@ -156,13 +163,14 @@ export class Overload {
   // The parent's commands.
 
   onLifo(): void {
-    // Again if the parent repeats it: a program may have opened another port.
+    // Sent again on each `lifo`, because a program may have opened another port.
     this.#listeners.forEach((listener) => {
       if (this.httpAt(listener) !== undefined) {
         this.#send({ type: 'queues', listener: listener.number })
       }
     })
-    // While the queue keeps the slots taken, a standing order would stay open and block all others.
+    // While the queue keeps all slots taken, a standing order would stay open and block other
+    // orders.
     this.#loop.feed({ type: 'decline' })
     this.#isToldLifo = true
     this.#turnOn()
@@ -173,7 +181,7 @@ export class Overload {
     this.schedule()
   }
 
-  /** Queues requests from now on, beginning with those that wait for a slot already. */
+  /** Starts queueing, and takes over the requests that are already waiting for a slot. */
   #turnOn(): void {
     if (this.isOn) return
     const [loop, world] = [this.#loop, this.#world]
@@ -190,7 +198,7 @@ export class Overload {
     }
   }
 
-  /** The few requests that are left ask for their slots in order. */
+  /** Stops queueing. The few remaining requests go to the scheduler in order. */
   #turnOff(): void {
     this.isOn = false
     this.#world.clearTimeout(this.#timer)
@@ -203,7 +211,7 @@ export class Overload {
   // The queue.
 
   /**
-   * Connections were accepted for the queue. They count at once, so that the parent never orders
+   * Counts connections that were accepted for the queue right away, so that the parent never orders
    * more than `backlog` allows. Their requests are read in the next poll phase.
    */
   expect(count: number): void {
@@ -213,7 +221,7 @@ export class Overload {
     this.#reportLength()
     world.setImmediate(() =>
       world.setImmediate(() => {
-        // The others are silent so far, or within a TLS handshake.
+        // The rest have sent nothing yet, or are in a TLS handshake.
         this.#arrived = Math.max(this.#arrived, expected)
         this.schedule()
       }),
@@ -229,7 +237,7 @@ export class Overload {
     this.schedule()
   }
 
-  /** Takes a request out of the queue. Returns false if it is not there. */
+  /** Removes a request from the queue. Returns false if it was not queued. */
   withdraw(work: Work): boolean {
     const request = this.#queued.get(work)
     if (request === undefined) return false
@@ -238,7 +246,7 @@ export class Overload {
     return true
   }
 
-  /** A connection has ended, so none of its requests can start. */
+  /** Removes all requests of a connection that has ended. */
   withdrawAll(connection: Connection): void {
     for (const { connection: its, work } of this.#queued.values()) {
       if (connection.queued === 0) break
@@ -246,7 +254,10 @@ export class Overload {
     }
   }
 
-  /** The client of a waiting request has closed its side. Returns whether the request still runs. */
+  /**
+   * Called when the client of a queued request closes its side. Returns whether the request will
+   * still run.
+   */
   clientClosed(work: Work): boolean {
     const request = this.#queued.get(work)
     if (request === undefined) return false
@@ -269,7 +280,7 @@ export class Overload {
     this.schedule()
   }
 
-  /** Something has changed. Starts requests and reports in the check phase of this turn. */
+  /** Starts requests and sends reports in the check phase of this event loop turn. */
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
@@ -290,14 +301,14 @@ export class Overload {
   #startRequests(): void {
     const world = this.#world
     this.#countRunning()
-    // A request that is answered in the call still counts for this turn. So the loop polls for
+    // A request that is answered synchronously still counts for this turn, so the loop polls for
     // newer requests before it starts older ones.
     while (this.#running.length < maxRunning(this.#limit)) {
       const now = world.now()
       const request = nextOf(this.#queue, now)
       if (request === undefined || !this.#mayTakeSlot(now)) return
       const { connection, work } = request
-      // The FIN that came with the request, or since, would be read only in the next turn.
+      // Node.js would read a FIN that followed the request only in the next turn.
       if (!request.isDeferred && world.pollEnd(connection.fd as number) !== 'open') {
         this.clientClosed(work)
         continue
@@ -318,7 +329,10 @@ export class Overload {
     )
   }
 
-  /** If slots are a limit, clients of other protocols get every second one, as at any other time. */
+  /**
+   * If slots are limited, clients of other protocols get every second one, as they do outside an
+   * overload.
+   */
   #mayTakeSlot(now: number): boolean {
     const { book } = this.#loop
     if (!hasFreeSlot(book)) return false
@@ -334,7 +348,7 @@ export class Overload {
     return canTakeSlot(book)
   }
 
-  // Samples and reports. No timer runs outside an overload, so an idle kid stays idle.
+  // Sampling and reporting. No timer runs outside an overload, so an idle kid stays idle.
 
   #sampleLater(): void {
     const timer = this.#world.setTimeout(this.#sample, sampleIntervalMs)
@@ -395,6 +409,6 @@ export function isRequest(work: Work): boolean {
 
 function skipRuleOf({ serves, skipGone, given }: Inheritance['settings']): SkipRule {
   if (serves.kind !== 'app') return skipGone === 'on' ? 'given up' : 'none'
-  // The default for a program is `off`, which is meant for the time outside an overload.
+  // For a program the default is `off`, but that is meant only for the time outside an overload.
   return skipGone === 'off' && given.includes('skipGone') ? 'none' : 'safe'
 }

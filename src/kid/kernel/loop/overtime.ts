@@ -1,12 +1,15 @@
-/** How long an app may keep the slot of a client that has gone. All times are in milliseconds. */
+/** How long an app may keep a slot after its client has disconnected. */
 
-/** How long an app may work on, and how often to check whether it is done. */
+/** How long the app may keep working, and how often to check whether it is done. */
 export const worksFor = 30_000
 export const lookForEnd = 10
 /**
- * How long an app has to stop after `connectionTimeout`. A second after that the parent kills a kid that has not reported the
- * end, so this must be shorter.
+ * How long an app gets to stop after `connectionTimeout`. Must be under a second, after which the
+ * parent kills a kid that has not reported the end.
  */
 export const stopsWithin = 500
-/** With one slot the parent kills the kid right then. So the slot is free after this part of the time. */
+/**
+ * With one slot, the parent kills the kid right at the timeout. So the slot is released after this
+ * share of it.
+ */
 export const beforeKill = 0.9

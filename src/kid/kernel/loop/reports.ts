@@ -1,38 +1,40 @@
-/** The kid's end of the status pipe. Writes answers at once, and says when to report what may wait. */
+/**
+ * The kid's end of the status pipe. Writes answers immediately, and batches changes that can wait.
+ */
 
 import { hasNews } from '../book/news.js'
 import type { Book, ReportWhen } from '../book/records.js'
 import type { World } from './world.js'
 
-/** The largest write, in bytes. Up to this size the system writes a string without a Buffer; it is far below PIPE_BUF. */
+/** Up to this size, `writeText` needs no Buffer. It is also far below PIPE_BUF. */
 const longestWrite = 448
 
 /**
- * How long, in milliseconds, changes of connections may wait. Every write wakes the parent, and waking costs it more than
- * the work it then does (4 kids x 8 slots, 32 clients in a closed loop: a third fewer wakes). No limit or figure of the
- * parent is as short as this.
+ * How long changes are batched. Every write wakes the parent, which costs more than handling the
+ * line (4 kids x 8 slots, 32 closed-loop clients: a third fewer wakeups). No timeout or statistic
+ * of the parent is this fine.
  */
 const gatherFor = 2
 
-/** What the pipe asks for. */
+/** The part of the kid's loop that the writer uses. */
 export interface Reporter {
   readonly book: Book
-  /** Whether connections wait at the listeners. */
+  /** Whether any listener has connections in its backlog. */
   anyWaitingNow(): boolean
   feed(event: { type: 'report' }): void
 }
 
 /**
- * A write blocks while the pipe is full: if the parent is held up, the kid must wait for it. Errors are ignored. The only
- * possible one is EPIPE, which means that the parent is gone, and the command pipe reports that too.
+ * Writes block while the pipe is full, so a stalled parent stalls the kid. Errors are ignored: only
+ * EPIPE is possible, and the command pipe reports the parent's death too.
  */
 export class Reports {
-  /** Whether to report at the end of this turn. */
+  /** Whether to report at the end of this event loop turn. */
   isUrgent = false
   readonly #world: World
   readonly #fd: number
   readonly #on: Reporter
-  /** Whether `#decide` is called at the end of this turn. */
+  /** Whether `#onTurnEnd` is scheduled. */
   #decides = false
   #later: object | undefined
 
@@ -42,7 +44,7 @@ export class Reports {
     this.#on = on
   }
 
-  /** Writes lines now. There is nothing left to report then. */
+  /** Writes lines immediately, and cancels any pending report. */
   write(lines: readonly string[]): void {
     if (this.#later !== undefined) this.#world.clearTimeout(this.#later)
     this.#later = undefined
@@ -59,8 +61,9 @@ export class Reports {
   }
 
   /**
-   * Reports at the end of this turn of the event loop if it is urgent, or 2 ms later. Most requests begin and end in one turn,
-   * and then nothing is left to report. So a timer, which wakes the kid, is only set at the end of the turn.
+   * Schedules a report for the end of this event loop turn if it is urgent, otherwise 2 ms later.
+   * Most requests start and end within one turn and leave nothing to report, so the timer, which
+   * costs a wakeup, is set only at the end of the turn.
    */
   soon(when: ReportWhen): void {
     this.isUrgent ||= when === 'now' || (when === 'ifAwaited' && this.#on.anyWaitingNow())

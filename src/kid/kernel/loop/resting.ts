@@ -1,24 +1,25 @@
-/** Tells connections on which nothing happens from those that are being served, for servers that a program has made itself. */
+/** Uses TCP_INFO to distinguish a program's idle connections from those that are being served. */
 
 import type { tcpAges } from '../../../system/tcp-info.js'
 
-/** For how long, in milliseconds, nothing passes on a connection that rests. Pauses in a response are mostly shorter. */
+/** Pauses within a response are usually shorter than this. */
 const quietFor = 5_000
 
 /**
- * When something last passed on a connection, in milliseconds before now. The kernel counts them in steps of up to 10. Negative if
- * the system does not know.
+ * Milliseconds since data was last sent and received, with a resolution of up to 10. Negative if
+ * unknown.
  */
 export type Ages = ReturnType<typeof tcpAges>
 
-/** Whether nothing has passed for some time. */
+/** Whether the connection has had no traffic for `quietAfterMs`. */
 export function isQuiet({ sent, received }: Ages): boolean {
   return Math.min(sent, received) >= quietFor
 }
 
 /**
- * Whether a connection rests: the program has said the last word some time ago, so its client waits for no answer. If the two
- * ages are the same, the program has answered at once; or, over HTTP, the next request may have come right after an answer.
+ * Whether the connection is quiet and the program sent the last data, so that the client is not
+ * waiting for a response. Equal ages usually mean an immediate response, but in HTTP they may also
+ * mean that the next request followed at once.
  */
 export function rests(ages: Ages, isHttp: boolean): boolean {
   const { sent, received } = ages

@@ -1,4 +1,6 @@
-/** All that the shell of a kid finds around it: a clock, timers and descriptors. A simulation gives it another world. */
+/**
+ * The kid runtime's interface to clocks, timers and descriptors. Simulations substitute their own.
+ */
 
 import {
   accept,
@@ -16,7 +18,7 @@ import { descriptorLimit } from '../../../system/processes/limits.js'
 import { isNear, tcpAges } from '../../../system/tcp-info.js'
 import { type OnReadable, Watch } from '../../../system/watch.js'
 
-/** What `Watch` can do. */
+/** The methods of `Watch` that the runtime uses. */
 export type Watching = Record<'start' | 'stop' | 'ref' | 'unref', () => void>
 
 const system = {
@@ -25,30 +27,33 @@ const system = {
   pollEnd,
 }
 
-/** The members are what Node.js and src/system call by the same names, and do the same. */
+/** Members behave like the functions of the same name in Node.js and src/system. */
 export type World = typeof system & {
-  /** Milliseconds. The clock never goes back. */
+  /** A monotonic clock, in milliseconds. */
   now(): number
-  /** The call may come up to 2 ms early, and any time late. `unref` lets the process end without it. */
+  /**
+   * The timer may fire up to 2 ms early, or any amount late. `unref` lets the process exit without
+   * it.
+   */
   setTimeout(act: () => void, milliseconds: number): { unref(): object }
   clearTimeout(timer: object | undefined): void
-  /** Calls this in the check phase: once all has been heard that has come. */
+  /** Runs the callback in the check phase, after pending I/O has been handled. */
   setImmediate(act: () => void): void
   watch(fd: number, onReadable: OnReadable): Watching
-  /** For how many milliseconds in all this process was ready to run and had no core. */
+  /** Total time that this process was runnable but waiting for a CPU. */
   coreWait(): number
-  /** For how many milliseconds in all the event loop had nothing to do. */
+  /** Total idle time of the event loop, in milliseconds. */
   idleTime(): number
-  /** Whether a client has sent bytes that nobody has read. */
+  /** Whether the socket's receive buffer has data. */
   hasUnreadBytes(fd: number): boolean
-  /** What the list of processes calls this one. */
+  /** Sets `process.title`. */
   setTitle(title: string): void
 }
 
 const coreWait = new CoreWait()
 const oneByte = new Uint8Array(1)
 
-/** The one in which clients are served. */
+/** The implementation for real kids. */
 export const realWorld: World = {
   ...system,
   now: () => performance.now(),

@@ -1,37 +1,37 @@
-/** Decides how many connections a program's kid accepts while its event loop is far behind. */
+/** Limits how many connections a program's kid accepts while its event loop is saturated. */
 
 /*
- * A request that has started cannot be skipped or reordered. If a saturated kid went on accepting
- * all that waits, it would hold seconds of work by the time the first client gives up, and serve
- * nobody until that is done. In the backlog the same connections wait in the same order, and other
- * kids can take them.
+ * A request that has started cannot be skipped or reordered. If a saturated kid kept accepting, it
+ * would hold seconds of work by the time the first client gives up, and serve nobody until that is
+ * done. In the backlog the same connections wait in the same order, and other kids can take them.
  *
- * So after a long busy stretch, a kid accepts about as much work as fits into a stretch of that
- * length, at the average cost of its requests. A server that keeps up never has more waiting.
+ * So after a long busy period, a kid accepts about as much work as fits into a period of that
+ * length, at the average cost of its requests. A server that keeps up never has more than that
+ * waiting.
  */
 
-/** A kid is far behind if it has hardly been idle for this long since its last accept. */
+/** Pacing starts if the kid has been almost fully busy for this long since its last accept. */
 const behindAfterMs = 100
 const maxIdleShare = 0.2
-/** It takes a little more than fits, in case something other than requests keeps it busy. */
+/** Accept slightly more than fits, in case something other than requests keeps the kid busy. */
 const growth = 1.1
-/** The average cost is that of the last one or two such periods. */
+/** The average request cost covers the last one or two periods of this length. */
 const costPeriodMs = 10_000
 
-/** A kid's clocks and counter at an accept. */
+/** A snapshot of the kid's clocks and request counter, taken at an accept. */
 export interface Reading {
   readonly now: number
   readonly idleMs: number
-  /** How many requests have reached it since its start. */
+  /** Requests received since the kid started. */
   readonly requests: number
 }
 
 export interface Pace {
   last: Reading
-  /** Where the last period of the average began, and the present one. */
+  /** The snapshots at the start of the previous and the current averaging period. */
   previous: Reading
   current: Reading
-  /** How many more connections the kid accepts before `until`. */
+  /** How many more connections the kid may accept before `until`. */
   budget: number
   until: number
 }
@@ -40,7 +40,7 @@ export function newPace(reading: Reading): Pace {
   return { last: reading, previous: reading, current: reading, budget: 0, until: 0 }
 }
 
-/** How many of `count` connections to accept now. If it is 0, ask again at `pace.until`. */
+/** Returns how many of `count` connections to accept now. On 0, retry at `pace.until`. */
 export function takeBudget(pace: Pace, reading: Reading, count: number): number {
   const { now } = reading
   if (now >= pace.until) renewBudget(pace, reading)

@@ -6,40 +6,40 @@
  * that compute, or hundreds that wait for a database. More would only make each of them slower.
  */
 
-/** The share of busy time that counts against the limit as idle time counts for it. */
+/** The weight of busy time, which lowers the limit, relative to idle time, which raises it. */
 const busyWeight = 0.055
 /** One request can compute while another waits. */
 const minLimit = 2
-/** The limit doubles in no less than this much idle time. */
+/** The limit takes at least this much idle time to double. */
 const minDoublingMs = 50
 /**
- * A request counts against the limit for this long at most. One that takes longer waits for
- * something, such as the next event of a stream, or a request to this very server.
+ * A request counts against the limit for at most this long. One that takes longer is waiting for
+ * something, such as the next event of a stream or a request to this same server.
  */
 export const countsForMs = 1_000
-/** If a timer is this late, far too much runs at once: the limit is halved. */
+/** If a timer fires this late, far too much is running, and the limit is halved. */
 const congestedDelayMs = 200
 /**
- * If timers are never later than this for `promptForMs`, the loop has room for more, however busy
- * it looks. A program that polls with setImmediate keeps the utilization at 100 %.
+ * If timers stay this punctual for `promptForMs`, the loop has spare capacity whatever its
+ * utilization. A program that polls with setImmediate keeps that at 100 %.
  */
 const promptDelayMs = 2
 const promptForMs = 200
 
 export interface ConcurrencyLimit {
-  /** A fraction, so that small steps add up. See `maxRunning`. */
+  /** Fractional, so that small steps add up. See `maxRunning`. */
   readonly value: number
-  /** For how long timers have been on time. */
+  /** How long timers have been on time. */
   readonly promptMs: number
 }
 
-/** What has happened since the last sample. */
+/** Event loop measurements since the last sample. */
 export interface LoopSample {
   readonly elapsedMs: number
   readonly idleMs: number
-  /** How late the timer of this sample is. */
+  /** How late the sample's timer fired. */
   readonly delayMs: number
-  /** Whether a request waits that only the limit holds back. */
+  /** Whether a request is held back by the limit alone. */
   readonly isBinding: boolean
   /** The age of the oldest request that counts against the limit. */
   readonly oldestMs: number
@@ -58,8 +58,8 @@ export function nextLimit(limit: ConcurrencyLimit, sample: LoopSample): Concurre
   const promptMs = delayMs <= promptDelayMs ? limit.promptMs + elapsedMs : 0
   const idleMs = promptMs >= promptForMs ? elapsedMs : Math.min(elapsedMs, sample.idleMs)
   const creditMs = (isBinding ? idleMs : 0) - (elapsedMs - idleMs) * busyWeight
-  // A request that waits first and computes later shows its cost late. So the limit doubles at
-  // most once in the life of a request, as the window of TCP does in a round trip.
+  // A request that waits first and computes later shows its cost late. So the limit doubles at most
+  // once per request lifetime, like the TCP congestion window per round trip.
   const doublingMs = Math.max(minDoublingMs, oldestMs)
   const value = limit.value * 2 ** Math.min(1, creditMs / doublingMs)
   return { value: Math.max(minLimit, value), promptMs }

@@ -1,35 +1,45 @@
-/** Decides whether a kid is overloaded: a queue stands, and a real share of its clients hang up. */
+/** Detects overload in a kid: a standing queue, and a significant share of clients that hang up. */
 
 /** A queue must have lasted this long. A shorter one is a burst, which is best served in order. */
 export const standingQueueMs = 200
-/** The overload is over when no queue has stood for this long. */
+/** The overload ends after this long without a standing queue. */
 export const drainedAfterMs = 1_000
 
-/** Fewer hang-ups, or a smaller share of the requests, may come from one odd client. */
+/**
+ * Fewer hang-ups, or a smaller share of the requests, could come from a single misbehaving client.
+ */
 const minHangUps = 5
 const minShare = 0.25
-/** Hang-ups are judged over one or two windows. A window has this many requests, or this age. */
+/**
+ * Hang-ups are evaluated over one or two windows. A window ends at this many requests or this age.
+ */
 const windowRequests = 40
 const maxWindowMs = 10_000
-/** An event loop that is idle for less than this share of the time has a queue of its own. */
+/** An event loop that is idle for less than this share of the time counts as a standing queue. */
 const maxIdleShare = 0.1
 
-/** What a kid has counted since its start. */
+/** A kid's counters since its start. */
 export interface Totals {
   readonly now: number
   readonly requests: number
   readonly hangUps: number
-  /** For how long its event loop has had nothing to do. */
+  /** Total idle time of the event loop. */
   readonly idleMs: number
 }
 
 export interface Evidence {
-  /** The totals when the last window began, and when the present one did. */
+  /** The totals at the start of the previous and the current window. */
   previous: Totals
   current: Totals
-  /** Since when every hang-up has found a queue; undefined if the last one found none. */
+  /**
+   * Since when there has been a queue at every hang-up; undefined if there was none at the last
+   * one.
+   */
   queueSince: number | undefined
-  /** How many accepted connections in a row were dead while more waited, and since when. */
+  /**
+   * How many consecutive accepted connections were already abandoned while more were waiting, and
+   * since when.
+   */
   deadInARow: number
   deadSince: number
 }
@@ -38,7 +48,7 @@ export function newEvidence(totals: Totals): Evidence {
   return { previous: totals, current: totals, queueSince: undefined, deadInARow: 0, deadSince: 0 }
 }
 
-/** Whether to call `beginWindow`. */
+/** Whether it is time to call `beginWindow`. */
 export function isWindowOver({ current }: Evidence, now: number, requests: number): boolean {
   const ageMs = now - current.now
   if (ageMs < standingQueueMs) return false
@@ -52,9 +62,9 @@ export function beginWindow(evidence: Evidence, totals: Totals): void {
 }
 
 /**
- * A connection was accepted. `isDead`: its client has given up, and more wait behind it. Returns
- * whether the kid is overloaded. A proxy's kept-alive connections pass the backlog by, and may take
- * nearly all of a kid's time. Then few of its requests hang up, but all who wait in the backlog do.
+ * Records an accept and returns whether the kid is overloaded. `isDead`: the client has given up,
+ * and more are waiting. A proxy's keep-alive connections bypass the backlog and may take nearly all
+ * of a kid's time. Then few requests hang up overall, but all those in the backlog do.
  */
 export function noteAccept(evidence: Evidence, now: number, isDead: boolean): boolean {
   evidence.deadInARow = isDead ? evidence.deadInARow + 1 : 0
@@ -64,15 +74,15 @@ export function noteAccept(evidence: Evidence, now: number, isDead: boolean): bo
 
 type Clocks = Pick<Totals, 'now' | 'idleMs'>
 
-/** Whether the event loop has hardly been idle between two moments, and for long enough. */
+/** Whether the event loop was almost fully busy between two snapshots that are far enough apart. */
 export function isSaturated(from: Clocks, to: Clocks): boolean {
   const elapsedMs = to.now - from.now
   return elapsedMs >= standingQueueMs && to.idleMs - from.idleMs <= elapsedMs * maxIdleShare
 }
 
 /**
- * A client has hung up, and is in the totals. `hasQueue`: requests wait for a slot, or connections
- * in a backlog. Returns whether the kid is overloaded.
+ * Records a hang-up that `totals` already includes, and returns whether the kid is overloaded.
+ * `hasQueue`: requests are waiting for a slot, or connections in a backlog.
  */
 export function noteHangUp(evidence: Evidence, totals: Totals, hasQueue: boolean): boolean {
   const { previous } = evidence

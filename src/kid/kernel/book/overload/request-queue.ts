@@ -1,4 +1,6 @@
-/** The requests that wait in a kid during an overload. Decides which one starts next. */
+/**
+ * The LIFO queue of requests that wait in a kid during an overload. Decides which one starts next.
+ */
 
 /*
  * The newest request starts first, because its client is the most likely to see the response.
@@ -10,9 +12,9 @@
  * Requests that must run although their clients have gone (a webhook's POST) come last, in order.
  */
 
-/** Every so many starts, the oldest request gets one if its client has proved patient. */
+/** Every Nth start goes to the oldest request, if its client has proved patient. */
 const patientTurn = 4
-/** A client is patient once it has waited twice as long as others do, and at least this long. */
+/** A client counts as patient after twice the average client timeout, and at least this long. */
 const minPatientWaitMs = 1_000
 /** The weight of one hang-up in the moving average of the clients' timeouts. */
 const timeoutWeight = 0.1
@@ -23,17 +25,17 @@ export interface Queued {
 }
 
 export interface RequestQueue<Request extends Queued> {
-  /** Requests whose clients wait, the oldest first. */
+  /** Requests whose clients are still connected, oldest first. */
   readonly waiting: Request[]
-  /** Requests whose clients have gone and that run all the same, the oldest first. */
+  /** Requests that must run although their clients have disconnected, oldest first. */
   readonly deferred: Request[]
-  /** For how long clients wait before they hang up, on average. */
+  /** Moving average of how long clients wait before they hang up. */
   clientTimeoutMs: number
-  /** How many requests have started since the last one of a patient client. */
+  /** The number of starts since the oldest request last got one. */
   newestStarts: number
 }
 
-/** What becomes of a queued request whose client has closed the connection. */
+/** What to do with a queued request whose client has closed the connection. */
 export type Fate = 'skip' | 'defer'
 
 export function newRequestQueue<Request extends Queued>(): RequestQueue<Request> {
@@ -50,7 +52,7 @@ export function oldestSince({ waiting, deferred }: RequestQueue<Queued>): number
   return Math.min(waiting[0]?.since ?? never, deferred[0]?.since ?? never)
 }
 
-/** The request whose turn it is. It stays in the queue until `markStarted` or `remove`. */
+/** The next request to start. It stays in the queue until `markStarted` or `removeRequest`. */
 export function nextOf<Request extends Queued>(
   { waiting, deferred, clientTimeoutMs, newestStarts }: RequestQueue<Request>,
   now: number,
@@ -69,7 +71,7 @@ export function markStarted<Request extends Queued>(
   remove(queue, request)
 }
 
-/** The client of a waiting request has closed its connection. */
+/** Call this when the client of a waiting request has closed its connection. */
 export function markHungUp<Request extends Queued>(
   queue: RequestQueue<Request>,
   request: Request,
@@ -79,7 +81,7 @@ export function markHungUp<Request extends Queued>(
   remove(queue, request)
   if (fate === 'defer') queue.deferred.push(request)
   const waitedMs = now - request.since
-  // A beacon closes at once, which says nothing about how long other clients wait.
+  // A beacon closes at once, which says nothing about other clients' timeouts.
   if (waitedMs < minPatientWaitMs / 4) return
   const weight = queue.clientTimeoutMs === 0 ? 1 : timeoutWeight
   queue.clientTimeoutMs += (waitedMs - queue.clientTimeoutMs) * weight
@@ -89,23 +91,24 @@ export function remove<Request extends Queued>(
   { waiting, deferred }: RequestQueue<Request>,
   request: Request,
 ): void {
-  // Requests leave at the two ends: the newest start, and the oldest are given up.
+  // Requests usually leave from either end: the newest start, and the oldest are abandoned.
   const at = request === waiting.at(-1) ? waiting.length - 1 : waiting.indexOf(request)
   if (at >= 0) waiting.splice(at, 1)
   else if (deferred.includes(request)) deferred.splice(deferred.indexOf(request), 1)
 }
 
-/** What is known of a queued request whose client has closed its side. */
+/** A queued request whose client has closed its side. */
 export interface Closed {
-  /** The method is GET, HEAD or OPTIONS, so the request has no effect but its response. */
+  /** The method is GET, HEAD or OPTIONS, so the request has no side effects. */
   readonly isSafe: boolean
   /** The client has reset the connection, or closed it a while after it sent the request. */
   readonly hasGivenUp: boolean
 }
 
 /**
- * Which requests are skipped. A handler module skips whatever its client has given up, as it does
- * in the backlog. A program skips only safe requests, because under Node.js the others would run.
+ * Which abandoned requests are skipped. A handler module skips all whose client has given up, as it
+ * does in the backlog. A program skips only safe requests, because plain Node.js would run the
+ * others.
  */
 export type SkipRule = 'given up' | 'safe' | 'none'
 
