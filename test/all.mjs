@@ -1,6 +1,7 @@
 /**
- * Runs the tests: those of `npm test`, the others (`--long`), `--all`, or the files that are named.
- * TAP=1 prints TAP. SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those.
+ * The test runner. Runs the tests of `npm test`, the long tests (`--long`), both (`--all`), or the
+ * named files. TAP=1 prints raw TAP. SKIP_LOG=FILE records the skipped tests, and `--skipped FILE`
+ * runs only those.
  */
 
 import { readdirSync } from 'node:fs'
@@ -12,20 +13,20 @@ import { long } from './long.mjs'
 import './modules.mjs'
 import { logSkipped, onlyTitles, readSkipLog, watchTests } from './skipped.mjs'
 
-/** Of a process that runs tests, in seconds; a busy machine needs more than an idle one. */
+/** The timeout of each test process, in seconds. Generous, because the machine may be busy. */
 process.env.TAP_TIMEOUT ??= '1200'
 const timeout = Number(process.env.TAP_TIMEOUT) * 1000
 t.setTimeout(0)
 
-/** Folders whose tests only compute: one process for all files. */
+/** Folders whose tests are pure computation. They all share one process. */
 const pure =
   /^test\/(core|options|protocol|kid\/kernel\/book|tools\/simulate(?!\/queues)|explore(?!\/further))\//
-/** These need older releases, which one process builds once. */
+/** These tests need older releases, so they share a process that builds them once. */
 const released = /^test\/release\/(?!testament)/
-/** These count what their process has open, so no others may run there. */
+/** These tests count the open resources of their process, so each needs its own. */
 const countsItsOwn =
   /^test\/(system\/|parent\/server\/open-all|features\/(handed-in\/adopt|http\/apps|service\/notify))/
-/** So many other files share a process, because to start one costs more than many of them. */
+/** The other files share processes, because starting one costs more than many of the tests. */
 const together = 6
 
 const named = process.argv.slice(2)
@@ -50,17 +51,17 @@ function shortTests() {
   return all.filter((file) => !long.includes(file))
 }
 
-/** These take longest, so they begin first: at the end, everybody would wait for them. */
+/** The slowest files start first, so that the run does not end up waiting for them. */
 const slow = /^test\/(user\/user|process\/http|cli\/places)\./
 const slowIn = (files) => files.filter((file) => slow.test(file)).length
 
-/** Deals files out, so that neighbours, which are alike in what they take, are in different processes. */
+/** Distributes files round-robin, because adjacent files tend to take similarly long. */
 function dealt(files) {
   const count = Math.ceil(files.length / together)
   return Array.from({ length: count }, (_, at) => files.filter((_, i) => i % count === at))
 }
 
-/** Runs one process, or only its tests with these `titles`. */
+/** Runs one test process. If `titles` is set, runs only those tests. */
 async function run({ files, titles }, program) {
   const [first] = files
   const [command, ...args] = commandFor(program)
@@ -75,7 +76,7 @@ async function run({ files, titles }, program) {
   }
 }
 
-/** Divides the files among processes. */
+/** Groups the files into processes. */
 function processesFor(files) {
   const [computing, older] = [pure, released].map((kind) => files.filter((file) => kind.test(file)))
   const alone = files.filter((file) => countsItsOwn.test(file))
@@ -90,7 +91,8 @@ function processesFor(files) {
 if (process.env.TAP !== '1') report('terse', t, new Map())
 
 const cores = availableParallelism()
-// They wait for processes and clients more than they compute. CI has the time to disturb them less.
+// The tests mostly wait for processes and clients, so run two per CPU. CI has time to spare, and
+// runs one.
 t.jobs = process.env.CI === undefined ? 2 * cores : cores
 const processes = named[0] === '--skipped' ? readSkipLog(named[1]) : processesFor(chosen(named[0]))
 const programs = await compileAll(

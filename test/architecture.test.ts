@@ -1,4 +1,7 @@
-/** Architecture: which way imports point, what the core and a kid never touch, and how files open. */
+/**
+ * Enforces the architecture: import direction, purity of the core, what kids may load, and file
+ * header comments.
+ */
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path/posix'
@@ -7,8 +10,9 @@ import t from 'tap'
 import ts from 'typescript'
 
 /*
- * A folder of src, or a file at its top, is a part. A part imports parts of a lower rank, and its own files; so two of the same
- * rank, such as parent and kid, never import each other. Imports of types count too.
+ * Each top-level folder or file of src is a part. A part may import only its own files and parts of
+ * a lower rank, so parts of equal rank, such as parent and kid, never import each other. Type
+ * imports count too.
  */
 const ranks: Readonly<Record<string, number>> = {
   'every-copy': 0,
@@ -30,20 +34,23 @@ const ranks: Readonly<Record<string, number>> = {
   tools: 10,
 }
 
-/** The folders of some parts, from the ground up. One imports only those before it; '' is the part's own files. */
+/**
+ * The layers within some parts, lowest first. A folder may import only from those before it. ''
+ * stands for the part's top-level files.
+ */
 const floorsOf: Readonly<Record<string, readonly string[]>> = {
   system: ['', 'files', 'processes', 'sockets'],
   parent: ['kids/spawn', 'kids', 'loop', 'news', 'server'],
-  // The kernel of a kid knows no protocol. A file at its top is the contract with them.
+  // The kid runtime knows no protocol. Its top-level files are the interface to the protocols.
   kid: ['kernel/book', 'kernel/handler', 'kernel', 'kernel/loop', 'life', ''],
 }
 
-/** Here a line names a feature or a tool, and nothing else does. */
+/** Registry files that list the features and tools. No other file may name them. */
 const lists = /^(features\/(in-parent|in-kids|options)|cli\/subcommands|tools\/all|index)\.ts$/
 
 /**
- * Features meet in the kernel. These few need another one, which cannot be left out without them: `why` is the reason. Tools and the
- * command may need any.
+ * Features normally interact only through the base server. These are the exceptions, each with its
+ * reason in `why`. Tools and the CLI may import any feature.
  */
 const needs: readonly { feature: string; of: string; why: string }[] = [
   {
@@ -65,11 +72,14 @@ const needs: readonly { feature: string; of: string; why: string }[] = [
   },
 ]
 
-/** Where a kid begins, and what it never loads: each costs every kid start-up time and memory. */
+/**
+ * The entry points of a kid, and the modules that it must never load because they cost startup time
+ * and memory.
+ */
 const kidEntries = ['kid/main.ts', 'features/in-kids.ts']
 const notInKids = ['zod', 'commander', 'options/parse.ts', 'system/sockets/listeners.ts', 'tools/']
 
-/** Names that would make the same state, event and time give different effects. */
+/** Globals that would let the same state, event and time produce different effects. */
 const impure = new Set([
   ...['Date', 'performance', 'process', 'Buffer', 'console'],
   ...['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'],
@@ -77,18 +87,18 @@ const impure = new Set([
 
 const wrongWords = /\b(master|slave|utils|helpers)s?\b/i
 
-/** The message of any error, which may have several lines, within a sentence or instead of one. */
+/** Matches code that logs a whole error message, which may span several lines. */
 const wholeMessage = /\$\{[^{}]*\.message\}|\bas Error\)\.message\b/
 
-/** The files of src by their path below it. */
+/** The content of each source file, by path relative to src. */
 type Files = ReadonlyMap<string, string>
 
 interface Import {
-  /** As written: './round.js', 'zod'. */
+  /** The specifier as written: './round.js', 'zod'. */
   readonly module: string
-  /** The path below src, for a file of ours. */
+  /** The path relative to src, for a relative import. */
   readonly file: string | undefined
-  /** Whether it is still there when the types are gone. */
+  /** false for a type-only import. */
   readonly atRunTime: boolean
 }
 
@@ -96,7 +106,7 @@ function parse(path: string, text: string): ts.SourceFile {
   return ts.createSourceFile(path, text, ts.ScriptTarget.ES2022, true)
 }
 
-/** All imports of a file: declarations, re-exports, `import()`, and modules that are required. */
+/** Finds all imports of a file: declarations, re-exports, `import()` and `require()`. */
 function importsOf(path: string, text: string): Import[] {
   const found: Import[] = []
   const add = (node: ts.Node | undefined, atRunTime: boolean) => {
@@ -123,7 +133,7 @@ function importsOf(path: string, text: string): Import[] {
   return found
 }
 
-/** Whether calling this loads a module: `import`, `require`, or what `createRequire` has made. */
+/** Whether the callee loads a module: `import`, `require`, or the result of `createRequire`. */
 function loads(callee: ts.Expression): boolean {
   if (callee.kind === ts.SyntaxKind.ImportKeyword) return true
   if (ts.isIdentifier(callee)) return callee.text === 'require'
@@ -139,7 +149,10 @@ function featureOf(path: string): string | undefined {
   return /^features\/([^/]+)\//.exec(path)?.[1]
 }
 
-/** Where in its part a file stands. The longest name counts: kids/spawn is no kids. */
+/**
+ * The index of a file's layer within its part. The longest match wins, so kids/spawn does not count
+ * as kids.
+ */
 function floorOf(path: string): number {
   const floors = floorsOf[partOf(path)]
   const folder = dirname(path).split('/').slice(1).join('/')
@@ -148,7 +161,7 @@ function floorOf(path: string): number {
   return name === undefined ? -1 : (floors as string[]).indexOf(name)
 }
 
-/** Every breach of the rules, one sentence each. */
+/** Returns one sentence for each violation of the rules. */
 function faultsOf(files: Files): string[] {
   const imports = new Map<string, Import[]>()
   for (const [path, text] of files) {
@@ -204,7 +217,7 @@ function circles(imports: ReadonlyMap<string, Import[]>): string[] {
       faults.push(`a circle: ${[...trail.slice(at), path].join(' -> ')}`)
       return
     }
-    // A list loads what it names only when that is asked for.
+    // Registry files load their entries lazily, so they cannot cause a cycle.
     if (finished.has(path) || lists.test(path)) return
     for (const { file } of imports.get(path) ?? []) {
       if (file !== undefined) walk(file, [...trail, path])
@@ -215,7 +228,7 @@ function circles(imports: ReadonlyMap<string, Import[]>): string[] {
   return faults
 }
 
-/** What a kid loads at run time, with the way to it. */
+/** Reports forbidden modules that a kid loads at run time, with the import chain. */
 function kidFaults(imports: ReadonlyMap<string, Import[]>): string[] {
   const faults: string[] = []
   const seen = new Set<string>()
@@ -235,7 +248,7 @@ function kidFaults(imports: ReadonlyMap<string, Import[]>): string[] {
   return faults
 }
 
-/** What decides is pure: the parent's core, and the book of a kid. */
+/** The code that must be pure: the parent's core and the kid's slot scheduler. */
 const pure = /^(core|kid\/kernel\/book)\//
 
 function coreFaults(files: Files, imports: ReadonlyMap<string, Import[]>): string[] {
@@ -246,7 +259,8 @@ function coreFaults(files: Files, imports: ReadonlyMap<string, Import[]>): strin
       if (file === undefined) faults.push(`${path} imports ${module}: the core has only itself`)
     }
     const visit = (node: ts.Node): void => {
-      // Something of ours may be called so: only what is not a name that is given or looked up counts.
+      // Only references to the global count, not our own declarations or properties of the same
+      // name.
       const isName = (node.parent as { name?: ts.Node }).name === node
       if (ts.isIdentifier(node) && impure.has(node.text) && !isName) {
         faults.push(`${path} uses ${node.text}: the core is told all it needs`)
@@ -261,13 +275,13 @@ function coreFaults(files: Files, imports: ReadonlyMap<string, Import[]>): strin
   return faults
 }
 
-/** The lab has an addon of its own, and this door to it. */
-const labDoor = 'tools/herd/lab/calls.ts'
+/** The only file that may load the lab's addon. */
+const labDoor = 'tools/herd/lab/syscalls.ts'
 
 function addonFaults(imports: ReadonlyMap<string, Import[]>): string[] {
   const faults: string[] = []
   for (const [path, list] of imports) {
-    // Features and tools with system calls of their own have such a folder too.
+    // Features and tools with their own system calls have a `system` folder too.
     if (/(^|\/)system\//.test(path)) continue
     for (const { file, module } of list) {
       if (file === 'system/binding.ts' || /\.node$|(^|\/)native\//.test(module)) {
@@ -308,43 +322,56 @@ function readSource(): Files {
   return files
 }
 
-t.test('the source keeps the rules', async (t) => {
+t.test('architecture: the source code violates no rule', async (t) => {
   const files = readSource()
-  for (const entry of kidEntries) t.ok(files.has(entry), 'the way of a kid is followed from there')
+  for (const entry of kidEntries) t.ok(files.has(entry), 'the kid entry point exists')
   t.ok(files.size > 40, `${files.size} files were read`)
   t.strictSame(faultsOf(files), [])
 })
 
-t.test('processes are started in one place, which hears their errors', async (t) => {
-  const place = 'system/processes/start-process.ts'
-  for (const [path, text] of readSource()) {
-    if (path === place || path.startsWith('tools/')) continue
-    t.notMatch(text, /\b(spawn|fork)\b[^\n]*'node:child_process'/, `${path} starts none itself`)
-  }
-})
+t.test(
+  'architecture: only start-process.ts spawns processes, so spawn errors are handled',
+  async (t) => {
+    const place = 'system/processes/start-process.ts'
+    for (const [path, text] of readSource()) {
+      if (path === place || path.startsWith('tools/')) continue
+      t.notMatch(
+        text,
+        /\b(spawn|fork)\b[^\n]*'node:child_process'/,
+        `${path} does not import spawn or fork`,
+      )
+    }
+  },
+)
 
-t.test('no process is signalled by its number, and no memory is shared', async (t) => {
-  // A program's group is signalled by the number of its first, before that is reaped; the lab measures itself. 0 stands for
-  // a kid's own group. The group of a unit outlives its first process.
-  const lawful =
-    /^(tools\/herd\/|(features\/commands\/program|features\/programs\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
-  for (const [path, text] of readSource()) {
-    if (lawful.test(path)) continue
-    t.notMatch(
-      text,
-      /(^|[^#\w])process\.kill\((?!0,)/,
-      `${path} signals only by the handle of a process`,
-    )
-    t.notMatch(text, /new SharedArrayBuffer/, `${path} shares no memory`)
-    // In a handler of signals hardly any call is safe; Node.js has its own, which only take note. Ours passes on to one of them.
-    if (!path.endsWith('.ts') && path !== 'native/inspector.c')
-      t.notMatch(text, /\b(signal|sigaction)\(/, path)
-  }
-})
+t.test(
+  'architecture: no signals by pid, no shared memory, and no signal handlers in C',
+  async (t) => {
+    // A program's group is signalled by the number of its first, before that is reaped; the lab measures itself. 0 stands for
+    // a kid's own group. The group of a unit outlives its first process.
+    const lawful =
+      /^(tools\/herd\/|(features\/commands\/program|features\/programs\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
+    for (const [path, text] of readSource()) {
+      if (lawful.test(path)) continue
+      t.notMatch(
+        text,
+        /(^|[^#\w])process\.kill\((?!0,)/,
+        `${path} sends signals only through a ChildProcess`,
+      )
+      t.notMatch(text, /new SharedArrayBuffer/, `${path} creates no SharedArrayBuffer`)
+      // Few calls are async-signal-safe, so leave signal handlers to Node.js, whose handlers only
+      // record the signal. The one in inspector.c forwards to one of those.
+      if (!path.endsWith('.ts') && path !== 'native/inspector.c')
+        t.notMatch(text, /\b(signal|sigaction)\(/, path)
+    }
+  },
+)
 
-/** A source tree with a fault of each kind; a file without a first line gets a proper one. */
+/**
+ * A fake source tree with one violation of each kind. Files without a header comment get one below.
+ */
 const madeUp: Readonly<Record<string, string>> = {
-  // Upwards or across, by whatever word.
+  // Upward or sideways imports, in each syntax.
   'core/up.ts': "import { b } from '../parent/up.js'",
   'parent/up.ts': "import type { C } from '../kid/across.js'",
   'kid/across.ts': "export * from '../system/up.js'",
@@ -352,68 +379,71 @@ const madeUp: Readonly<Record<string, string>> = {
   'cli/e.ts': '',
   'protocol/up.ts': "import '../core/pure.js'",
   'odds/a.ts': "import './gone.js'",
-  // A circle of types.
+  // An import cycle through type imports.
   'core/a.ts': "import { b } from './b.js'",
   'core/b.ts': "import type { C } from './c.js'",
   'core/c.ts': "export type { A } from './a.js'",
-  // What a kid loads at run time, however far away. Types alone are not loaded.
+  // Modules that a kid loads at run time, directly or not. Type-only imports do not count.
   'kid/main.ts':
     "import { a } from '../system/far.js'\nimport type { O } from '../options/parse.js'\ncreateRequire(import.meta.url)('commander')",
   'system/far.ts': "import { type E } from '../errors.js'\nconst load = require('commander')",
   'errors.ts': "import 'zod'",
   'options/parse.ts': '',
-  // A core that looks at the world, and one that does not.
+  // Impure core files, and a pure one.
   'core/looks.ts':
     "import { EventEmitter } from 'node:events'\nexport const now = Date.now() + Math.random()",
   'core/pure.ts':
     '// Date is only spoken of\nexport const b = (kid: { process: 1 }) => kid.process',
   'core/pid.ts': 'export const c = (pid = process.pid) => pid',
-  // Other doors to the addons, and a private one of Node.js.
+  // Direct access to the addons, and to Node's private _handle.
   'system/binding.ts': "require('native/preforkd.node')",
   'system/addon.ts': '',
-  'tools/herd/lab/calls.ts': "import { loadAddon } from '../../../system/addon.js'",
+  'tools/herd/lab/syscalls.ts': "import { loadAddon } from '../../../system/addon.js'",
   'tools/a.ts': "import { loadAddon } from '../system/addon.js'",
   'parent/a.ts': "import { binding } from '../system/binding.js'",
   'kid/b.ts': "const addon = require('native/preforkd.node')\nsocket._handle.fd",
-  // Errors that may break a line of the log.
+  // Error messages that could span several log lines.
   'parent/c.ts': `log.error(\`no reload: \${error.message}\`)`,
   'parent/d.ts': 'log.error((error as Error).message)',
   'parent/e.ts': `log.error(\`no reload: \${reasonOf(error)}\`)`,
-  // First lines, and words.
+  // Header comments and forbidden words.
   'package.ts': 'export const a = 1\n',
   'index.ts': '/** Made for the Helpers. */\n',
   'cli/main.ts': '#!/usr/bin/env node\n/** Not in a worker thread. */\n',
 }
 
-t.test('each kind of fault is found, and nothing else', async (t) => {
-  const hasFirstLine = /^(#|\/\*\*|export const a = 1)/
-  const files = Object.entries(madeUp).map(
-    ([path, text]) =>
-      [path, hasFirstLine.test(text) ? text : `/** What it is. */\n${text}\n`] as const,
-  )
-  const wholeMessage = 'puts a whole message into a sentence: reasonOf() takes its first line'
-  t.strictSame(faultsOf(new Map(files)).sort(), [
-    'a circle: core/a.ts -> core/b.ts -> core/c.ts -> core/a.ts',
-    'a kid loads commander: kid/main.ts -> commander',
-    'a kid loads commander: kid/main.ts -> system/far.ts -> commander',
-    'a kid loads zod: kid/main.ts -> system/far.ts -> errors.ts -> zod',
-    'core/looks.ts imports node:events: the core has only itself',
-    'core/looks.ts uses Date: the core is told all it needs',
-    'core/looks.ts uses Math.random: the core never guesses',
-    'core/pid.ts uses process: the core is told all it needs',
-    'core/up.ts imports parent/up.ts: core is not above parent',
-    'index.ts says "Helpers"',
-    'kid/b.ts imports native/preforkd.node: src/system is the only door to the addon',
-    "kid/b.ts reaches for Node's private _handle",
-    'odds/a.ts imports ./gone.js, which is not in src',
-    'odds/a.ts is in no part that this test knows',
-    'package.ts does not open with a line that says what it is',
-    'parent/a.ts imports ../system/binding.js: src/system is the only door to the addon',
-    `parent/c.ts ${wholeMessage}`,
-    `parent/d.ts ${wholeMessage}`,
-    'parent/up.ts imports kid/across.ts: parent is not above kid',
-    'protocol/up.ts imports core/pure.ts: protocol is not above core',
-    'system/up.ts imports cli/e.ts: system is not above cli',
-    "tools/a.ts imports ../system/addon.js: tools/herd/lab/calls.ts is the only door to the lab's addon",
-  ])
-})
+t.test(
+  'architecture: the checks find each kind of violation, without false positives',
+  async (t) => {
+    const hasFirstLine = /^(#|\/\*\*|export const a = 1)/
+    const files = Object.entries(madeUp).map(
+      ([path, text]) =>
+        [path, hasFirstLine.test(text) ? text : `/** What it is. */\n${text}\n`] as const,
+    )
+    const wholeMessage = 'puts a whole message into a sentence: reasonOf() takes its first line'
+    t.strictSame(faultsOf(new Map(files)).sort(), [
+      'a circle: core/a.ts -> core/b.ts -> core/c.ts -> core/a.ts',
+      'a kid loads commander: kid/main.ts -> commander',
+      'a kid loads commander: kid/main.ts -> system/far.ts -> commander',
+      'a kid loads zod: kid/main.ts -> system/far.ts -> errors.ts -> zod',
+      'core/looks.ts imports node:events: the core has only itself',
+      'core/looks.ts uses Date: the core is told all it needs',
+      'core/looks.ts uses Math.random: the core never guesses',
+      'core/pid.ts uses process: the core is told all it needs',
+      'core/up.ts imports parent/up.ts: core is not above parent',
+      'index.ts says "Helpers"',
+      'kid/b.ts imports native/preforkd.node: src/system is the only door to the addon',
+      "kid/b.ts reaches for Node's private _handle",
+      'odds/a.ts imports ./gone.js, which is not in src',
+      'odds/a.ts is in no part that this test knows',
+      'package.ts does not open with a line that says what it is',
+      'parent/a.ts imports ../system/binding.js: src/system is the only door to the addon',
+      `parent/c.ts ${wholeMessage}`,
+      `parent/d.ts ${wholeMessage}`,
+      'parent/up.ts imports kid/across.ts: parent is not above kid',
+      'protocol/up.ts imports core/pure.ts: protocol is not above core',
+      'system/up.ts imports cli/e.ts: system is not above cli',
+      "tools/a.ts imports ../system/addon.js: tools/herd/lab/syscalls.ts is the only door to the lab's addon",
+    ])
+  },
+)

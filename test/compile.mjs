@@ -1,4 +1,7 @@
-/** Compiles tests by esbuild, once for all processes, and says how a compiled one is run; for `all.mjs` and `one.mjs`. */
+/**
+ * Bundles test files with esbuild, once for all processes, and provides the command that runs a
+ * bundle. Used by `all.mjs` and `one.mjs`.
+ */
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -7,7 +10,7 @@ import { build } from 'esbuild'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** What is built is not compiled again: a test has the same modules as `preforkd`. */
+/** Keeps imports from dist external, so that tests use the same modules as `preforkd` itself. */
 const built = {
   name: 'built',
   setup: ({ onResolve }) =>
@@ -17,14 +20,17 @@ const built = {
     })),
 }
 
-/** A module finds what stands beside its source: `import.meta.url` stays the address of the source. */
+/**
+ * Keeps `import.meta.url` pointing at the source file, so that a module still finds its sibling
+ * files.
+ */
 const sourceAddresses = {
   name: 'source-addresses',
   setup: ({ onLoad }) =>
     onLoad({ filter: /\.[jt]s$/ }, async ({ path }) => {
       const text = await readFile(path, 'utf8')
       if (!text.includes('import.meta.url')) return undefined
-      // On the first line, so that lines keep their numbers.
+      // Prepend to the first line, to preserve line numbers.
       const address = JSON.stringify(pathToFileURL(path).href)
       return { contents: `const sourceAddress = ${address}; ${text}`, loader: 'ts' }
     }),
@@ -32,9 +38,11 @@ const sourceAddresses = {
 
 const compiled = join(root, '.tap/compiled')
 
-/** tap has 250 modules. Each process that runs tests loads it, and loads it in half the time as one file. */
+/**
+ * tap has 250 modules, and every test process loads it. As one bundle it loads in half the time.
+ */
 let tap
-/** tap leaves itself out of the stacks that it shows if it finds itself in such a folder. */
+/** tap omits its own frames from stack traces only if its path contains this folder. */
 const tapFile = join(compiled, 'node_modules/@tapjs/all.mjs')
 
 function bundleTap() {
@@ -45,7 +53,7 @@ function bundleTap() {
     format: 'esm',
     platform: 'node',
     target: 'node20',
-    // Some of its modules are CommonJS.
+    // Some of tap's modules are CommonJS and need `require`.
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url)",
     },
@@ -63,10 +71,10 @@ const tapInOneFile = {
     }),
 }
 
-/** Tests look for what is left in their process, so those of different files must not run at the same time. */
+/** Tests check their process for leaks, so tests from different files must not run concurrently. */
 const inTurns = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
 
-/** The first module of each program imports its files. */
+/** Generates the entry module of each bundle, which imports its test files. */
 const beginnings = (programs) => ({
   name: 'beginnings',
   setup({ onResolve, onLoad }) {
@@ -75,7 +83,7 @@ const beginnings = (programs) => ({
       namespace: 'program',
     }))
     onLoad({ filter: /^/, namespace: 'program' }, ({ path }) => ({
-      // Tests have all options, as users do.
+      // Register the options of all features, as they are for users.
       contents: ['src/features/in-parent.ts', ...programs[path]]
         .map((file) => `import ${JSON.stringify(`./${file}`)}`)
         .concat(inTurns)
@@ -85,12 +93,15 @@ const beginnings = (programs) => ({
   },
 })
 
-/** Compiles test files into one program, and returns its path. */
+/** Compiles test files into one bundle, and returns its path. */
 export async function compile(name, files) {
   return (await compileAll({ [name]: files }))[0]
 }
 
-/** The same for several programs, by their names. Each source is read once for all: that saves `npm test` ten seconds. */
+/**
+ * Compiles several bundles, given by name. Each source file is read only once, which saves `npm
+ * test` ten seconds.
+ */
 export async function compileAll(programs) {
   const names = Object.keys(programs)
   await build({
@@ -112,9 +123,9 @@ export async function compileAll(programs) {
 }
 
 /**
- * The command that runs a compiled test, without two variables that each Node.js process below it would pay for. By
- * NODE_OPTIONS tap hooks into all its children: half a second of CPU each. Certificates take as long to load as Node.js
- * itself, and no test needs them.
+ * The command that runs a compiled test. It unsets two variables that would slow down every Node.js
+ * child process. With NODE_OPTIONS, tap hooks into each child at half a second of CPU.
+ * NODE_EXTRA_CA_CERTS takes as long to load as Node.js itself, and no test needs it.
  */
 export function commandFor(program) {
   const without = ['NODE_OPTIONS', 'NODE_EXTRA_CA_CERTS'].flatMap((name) => ['-u', name])

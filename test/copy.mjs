@@ -1,4 +1,7 @@
-/** A copy of the project whose native code is built in another way. `npm run sanitize` and `npm run test:posix` test in one. */
+/**
+ * Makes a temporary copy of the project, in which `npm run sanitize` and `npm run test:posix` build
+ * the native code differently and test it.
+ */
 
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -13,8 +16,8 @@ export function run(command, args, options = {}) {
 }
 
 /**
- * Copies all tracked files into a temporary folder, calls `work` with the folder and the copy, and removes both. If a command
- * fails, so does this process.
+ * Copies all tracked files into a temporary folder, calls `work` with the paths of the folder and
+ * the copy, and removes both. If a command fails, this process exits with 1.
  */
 export function inCopy(name, work) {
   const folder = mkdtempSync(join(tmpdir(), `preforkd-${name}-`))
@@ -27,7 +30,7 @@ export function inCopy(name, work) {
     symlinkSync(join(home, 'node_modules'), join(copy, 'node_modules'))
     work(folder, copy)
   } catch (error) {
-    // What went wrong has been printed by the command that failed.
+    // The failed command has already printed the details.
     process.stderr.write(`${error.message}\n`)
     process.exitCode = 1
   } finally {

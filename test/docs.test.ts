@@ -1,4 +1,7 @@
-/** Docs: those that are made from the source are in step, and what the others say can be checked is checked. */
+/**
+ * Checks that the generated docs are up to date, and verifies the checkable claims in the
+ * hand-written ones.
+ */
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -40,14 +43,14 @@ import { table } from './docs/text.js'
 
 const textOf = (path: string) => readFileSync(join(root, path), 'utf8')
 
-/** `npm run docs` runs this file with tap's --snapshot: then what is made from the source is written anew. */
+/** `npm run docs` runs this file with tap's --snapshot, which regenerates the docs. */
 const writes = process.env.TAP_SNAPSHOT === '1'
 
 const statesSource = 'src/core/kids/kid-states.ts'
 
 const made = (from: string) => `<!-- Made from ${from} by npm run docs. Do not edit. -->\n`
 
-/** The members of a union type that stand one a line, with what the comment behind each says. */
+/** Maps each member of a union type (written one per line) to its trailing comment. */
 function meaningsOf(source: string, type: string): Map<string, string> {
   const union = new RegExp(`export type ${type} =\\n((?: {2}\\| '.*\\n)+)`).exec(source)?.[1] ?? ''
   const members = union.matchAll(/\| '(.+)' \/\/ (.*)\n/g)
@@ -75,7 +78,10 @@ one of them is free.
 ${table(['state', 'meaning'], meanings)}`
 }
 
-/** The options by subject: a heading, and with which option it begins. Hooks are on the page about the configuration. */
+/**
+ * The sections of the options page: each heading and its first option. Hooks are on the
+ * configuration page instead.
+ */
 const subjects: readonly [heading: string, first: OptionName][] = [
   ['What is served, and where', 'handler'],
   ['How many kids, and for how long', 'kids'],
@@ -145,7 +151,7 @@ ${table(
 )}`
 }
 
-/** What the parent does about a signal, in the words that the page explains. */
+/** The wording of each signal action in the docs. */
 const actionWords: Readonly<Record<SignalAction, string>> = {
   stop: 'graceful stop',
   quit: 'quick stop',
@@ -164,7 +170,7 @@ const plain = {
   ...{ upgrading: false, isAwaited: false, onTerminal: false },
   ...{ sinceTerm: undefined, sinceTerminal: undefined },
 }
-/** What changes the meaning of a signal, whatever else the parent is doing. */
+/** Conditions that change what a signal does, in addition to the parent's phase. */
 const exceptions: readonly [words: string, situation: Partial<Situation>][] = [
   ['an upgrade is under way', { upgrading: true }],
   ['a supervisor waits for its end', { isAwaited: true }],
@@ -198,7 +204,10 @@ A hyphen means that nothing happens. Exceptions:
 ${table(['when', 'signal', 'while', 'does'], unless)}`
 }
 
-/** Each feature: what it is for, where it attaches, and the file to read first, whose first line says it. */
+/**
+ * A table of the features: the file to read first, the summary from its header comment, and where
+ * the feature attaches.
+ */
 function featuresTable(): string {
   const [inParent, inKids, entries] = [
     textOf('src/features/in-parent.ts'),
@@ -224,7 +233,7 @@ function featuresTable(): string {
   return table(['read first', 'what the feature does', 'attaches to'], rows).trimEnd()
 }
 
-/** A page with one part made anew, if it has that part; the rest is written by hand. */
+/** Replaces the generated section of a page, if it has one, and keeps the hand-written rest. */
 function withPart(page: string, from: string, part: string, text = textOf(page)): string {
   const [before = '', rest] = text.split(made(from))
   if (rest === undefined) return text
@@ -247,19 +256,19 @@ for (const [path, make] of [
   ['docs/options.md', optionsDoc],
   ['docs/api.md', () => `${made('the doc comments in the source')}${apiDoc(root)}`],
 ] as const) {
-  t.test(`${path} is in step with the source (if not: npm run docs)`, async (t) => {
+  t.test(`docs: ${path} is up to date with the source (fix: npm run docs)`, async (t) => {
     if (writes) writeFileSync(join(root, path), make())
     t.equal(textOf(path), make())
   })
 }
 
-t.test('every state has its meaning in the table below the diagram', async (t) => {
+t.test('docs: the table of kid states describes every state', async (t) => {
   const states = [...meaningsOf(textOf(statesSource), 'KidState').keys()]
   t.equal(states.length, 9)
   for (const stage of Object.keys(nextStages)) t.ok(stage === 'up' || states.includes(stage), stage)
 })
 
-/** A page without code, tables, comments and the addresses of links. */
+/** The lines of a page, without code, tables, comments and link targets. */
 function proseOf(page: string): string[] {
   return textOf(page)
     .replaceAll(/^```.*?^```$/gms, '')
@@ -268,7 +277,7 @@ function proseOf(page: string): string[] {
     .split('\n')
 }
 
-/** The headings of a page, as links name them. */
+/** The link anchors of a page's headings. */
 function anchorsOf(page: string): string[] {
   return [...textOf(page).matchAll(/^#+ (.*)$/gm)].map(([, text = '']) =>
     text
@@ -278,7 +287,7 @@ function anchorsOf(page: string): string[] {
   )
 }
 
-t.test('pages are ASCII in 80 columns, and their links lead somewhere', async (t) => {
+t.test('docs: pages are ASCII, fit 80 columns and have no broken links', async (t) => {
   t.ok(pages.length >= 11, `${pages.length} pages were read`)
   for (const page of pages) {
     t.notMatch(textOf(page), /[^\n -~]/, `${page} is plain ASCII`)
@@ -326,7 +335,7 @@ t.test('common search terms are in the README index and on the page it links to'
   }
 })
 
-t.test('the page on operating has every signal and exit code', async (t) => {
+t.test('docs: operating.md lists every signal and exit code', async (t) => {
   const page = textOf('docs/operating.md')
   for (const code of Object.values(exitCodes)) {
     t.match(page, new RegExp(`^\\| \`?${code}\\b`, 'm'), `exit code ${code}`)
@@ -334,19 +343,19 @@ t.test('the page on operating has every signal and exit code', async (t) => {
   for (const signal of signals) t.match(page, new RegExp(`\\b${signal.slice(3)}\\b`), signal)
 })
 
-t.test('the README has every page of the manual once', async (t) => {
+t.test('docs: the README links to every manual page exactly once', async (t) => {
   const index = textOf('README.md').split('\n## Documentation\n')[1] ?? ''
   const links = [...index.matchAll(/^- \[.*?\]\((docs\/.*?)\)/gm)].map(([, link]) => link)
   t.strictSame(links.sort(), [...manual])
 })
 
-t.test('the page about the configuration has every hook', async (t) => {
+t.test('docs: configuration.md lists every hook', async (t) => {
   const page = textOf('docs/configuration.md')
   for (const name of Object.keys(hookRows)) t.match(page, `\n| \`${name}\` `)
 })
 
 t.test(
-  'the version and the two commands are in the first screen, and the CI runs the second',
+  'docs: the README opens with the version and the start and test commands, and CI runs the latter',
   async (t) => {
     const screen = textOf('README.md').split('\n').slice(0, 24).join('\n')
     t.match(screen, '    npm ci && npm start\n    npm ci && npm test\n')
@@ -357,11 +366,14 @@ t.test(
   },
 )
 
-/** `10,000`, `30 s`, `60 s` and `1 min` as options are written: `10000`, `30s`, `1m`, `1m`. */
+/**
+ * Converts prose values to option syntax: `10,000`, `30 s`, `60 s` and `1 min` become `10000`,
+ * `30s`, `1m` and `1m`.
+ */
 const asOption = (text: string) =>
   text.replaceAll(/(?<=\d)[, ](?=\w)|(?<=\d m)in/g, '').replace(/^60s$/, '1m')
 
-t.test('tables have even rows, and the defaults of options that count', async (t) => {
+t.test('docs: table rows match their header, and option defaults match the source', async (t) => {
   let compared = 0
   for (const page of pages) {
     for (const [lines] of textOf(page).matchAll(/^\|.*\n(?:\|.*\n)+/gm)) {
@@ -376,7 +388,7 @@ t.test('tables have even rows, and the defaults of options that count', async (t
         const [name = ''] = (row[1] ?? '').split(':')
         if (column < 0 || !isOption(name) || !textNames.includes(name)) continue
         const [written, standard] = [asOption(row[column] ?? ''), defaultText(name)]
-        // Words may say the same in another way.
+        // Skip defaults that are described in words.
         if (!/^(\d\w*|on|off)$/.test(written) || !/\d|\bo(n|ff)\b/.test(standard)) continue
         t.match(standard, written, `${page}: ${name}`)
         compared++
@@ -386,7 +398,7 @@ t.test('tables have even rows, and the defaults of options that count', async (t
   t.ok(compared > 30)
 })
 
-t.test('the figures in the README are those of the page on performance', async (t) => {
+t.test('docs: the performance numbers in the README match performance.md', async (t) => {
   const measured = textOf('docs/performance.md')
   const part = textOf('README.md').split('\n## Performance\n')[1]?.split('\n## ')[0] ?? ''
   const figures = [...part.matchAll(/^\| .*$/gm)].flatMap(
@@ -396,7 +408,7 @@ t.test('the figures in the README are those of the page on performance', async (
   for (const figure of figures) t.ok(measured.includes(figure), figure)
 })
 
-t.test('the protocol page has every line, limit and variable', async (t) => {
+t.test('docs: protocol.md lists every protocol line, limit and environment variable', async (t) => {
   const page = textOf('docs/protocol.md')
   const first = ['idle', 'accepted', 'failed', 'done', 'label', 'leaving', 'shutdown']
   for (const type of [...first, 'park', 'resume', 'waiting', 'cut', 'skip', 'detach', 'ended']) {
@@ -411,14 +423,14 @@ t.test('the protocol page has every line, limit and variable', async (t) => {
   for (const feature of FEATURES) t.match(page, new RegExp(`^\\| \\[?\`${feature}\`[ \\]]`, 'm'))
 })
 
-t.test('every reason to kill is explained', async (t) => {
+t.test('docs: every kill reason is documented', async (t) => {
   const reasons = meaningsOf(textOf('src/core/events.ts'), 'KillReason')
   t.ok(reasons.size > 8)
   const text = textOf('docs/protocol.md') + textOf('docs/troubleshooting.md')
   for (const reason of reasons.keys()) t.match(text, `\`${reason}\``)
 })
 
-/** A server of one kid with two slots and one listener, played without processes. */
+/** Applies one transcript line to the core of a server with one kid and one listener. */
 function play(line: string, server: ReturnType<typeof newServer>): void {
   const kid = 1
   const feed = (event: Event) => server.told.push(...step(server.state, event, server.now))
@@ -444,7 +456,7 @@ function newServer(slots: number) {
   return { state, depth: 0, now: 0, told: [] as Effect[] }
 }
 
-/** What the parent has written down the kid's command pipe. */
+/** The commands that these effects write to the kid's command pipe. */
 function commandsIn(effects: readonly Effect[]): string[] {
   const commands: string[] = []
   for (const effect of effects) {
@@ -456,7 +468,7 @@ function commandsIn(effects: readonly Effect[]): string[] {
   return commands
 }
 
-t.test('the examples on the protocol page go as they say', async (t) => {
+t.test('docs: the transcripts in protocol.md match the behavior of the core', async (t) => {
   const transcripts = [
     ...textOf('docs/protocol.md').matchAll(/<!-- transcript -->\n```\n(.*?)\n```/gs),
   ]
@@ -471,7 +483,7 @@ t.test('the examples on the protocol page go as they say', async (t) => {
         server.told = []
         continue
       }
-      t.strictSame(commandsIn(server.told), [], `nothing else was said before: ${line}`)
+      t.strictSame(commandsIn(server.told), [], `the parent sends no other command before: ${line}`)
       server.told = []
       play(line, server)
     }
@@ -482,7 +494,7 @@ t.test('the examples on the protocol page go as they say', async (t) => {
   }
 })
 
-t.test('the tests that show what the page about security says are there', async (t) => {
+t.test('docs: every test that the security checklist cites exists', async (t) => {
   const ledger = textOf('test/process/security.md')
   const rows = [...ledger.matchAll(/^\|.*\| `(test\/.+?)`: (.+?) +\|$/gm)]
   t.ok(rows.length > 20)
@@ -491,7 +503,7 @@ t.test('the tests that show what the page about security says are there', async 
   }
 })
 
-t.test('the page about SCGI has every limit with its default', async (t) => {
+t.test('docs: scgi.md lists every limit with its default', async (t) => {
   const written: Record<string, string> = {
     maxHeaderBytes: '65,536 bytes',
     maxHeaders: '256',

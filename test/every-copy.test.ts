@@ -1,4 +1,7 @@
-/** That `instanceof` knows objects of another copy of the package: a handler may import one that its kid does not run. */
+/**
+ * Tests that `instanceof` works across copies of the package, because a handler may import a
+ * different copy than its kid runs.
+ */
 
 import t from 'tap'
 
@@ -14,16 +17,19 @@ const classes = [
 ] as const
 
 for (const [entry, name] of classes) {
-  t.test(`${name} of preforkd/${entry}`, async (t) => {
-    const address = new URL(`../dist/${entry}.js`, import.meta.url).href
-    const [one, other] = (await Promise.all(
-      ['one', 'other'].map(async (copy) => (await import(`${address}?${copy}`))[name]),
-    )) as [Class, Class]
-    t.not(one, other)
-    t.ok(Object.create(other.prototype) instanceof one)
-    t.notOk({} instanceof one)
-    // A class of the user is nobody else's.
-    abstract class Own extends one {}
-    t.notOk(Object.create(other.prototype) instanceof Own)
-  })
+  t.test(
+    `instanceof: ${name} of preforkd/${entry} matches instances from another copy of the package`,
+    async (t) => {
+      const address = new URL(`../dist/${entry}.js`, import.meta.url).href
+      const [one, other] = (await Promise.all(
+        ['one', 'other'].map(async (copy) => (await import(`${address}?${copy}`))[name]),
+      )) as [Class, Class]
+      t.not(one, other)
+      t.ok(Object.create(other.prototype) instanceof one)
+      t.notOk({} instanceof one)
+      // A user's subclass must not match instances of the base class.
+      abstract class Own extends one {}
+      t.notOk(Object.create(other.prototype) instanceof Own)
+    },
+  )
 }

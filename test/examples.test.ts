@@ -1,4 +1,4 @@
-/** Examples: each runs as its first comment says, and so does the code on the pages. */
+/** Runs each example as its header comment describes, and the code samples in the docs. */
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,33 +23,33 @@ import { startPeer, without } from './process/peers.js'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** The server of an example, started where a reader would start it. */
+/** Starts an example server from the project root, as a reader would. */
 function start(t: Test, args: readonly string[], env: Record<string, string> = {}): Promise<Run> {
   return serve(t, args, { cwd: root, env })
 }
 
 const handlerOf = (example: string) => ['--handler', `examples/${example}/handler.js`]
 
-/** Stops it, and asserts that it has complained of nothing. */
+/** Stops the server, and asserts that it logged no warnings or errors. */
 async function end(t: Test, server: Run): Promise<void> {
   await server.stop(t)
   t.strictSame(complaintsOf(server), [])
 }
 
-/** Another program than preforkd, which ends by itself. */
+/** Runs a program other than preforkd, and asserts that it exits with 0. */
 async function run(t: Test, node: string, program: string, ...args: string[]): Promise<Run> {
   const it = new Run(t, args, { cwd: root, node, program })
   t.equal(await it.end(t), 0, `${it.stdout}${it.stderr}`)
   return it
 }
 
-/** What it has complained of, and what it has written to standard error beside its log. */
+/** The warnings and errors in the log, and any other output on stderr. */
 function complaintsOf({ log, stderr }: Run): string[] {
   const beside = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('{'))
   return [...beside, ...complaints(log).map(({ msg }) => msg)]
 }
 
-t.test('an example opens with a command that exists', async (t) => {
+t.test('examples: each has a README, and its header comment gives a valid command', async (t) => {
   const examples = readdirSync(join(root, 'examples')).filter((name) => name !== 'README.md')
   t.strictSame(examples.sort(), [
     'blocking',
@@ -76,20 +76,20 @@ t.test('an example opens with a command that exists', async (t) => {
     'systemd',
   ])
   for (const name of examples) {
-    t.ok(existsSync(join(root, 'examples', name, 'README.md')), `${name} says what it is`)
+    t.ok(existsSync(join(root, 'examples', name, 'README.md')), `${name} has a README`)
     for (const file of readdirSync(join(root, 'examples', name))) {
       if (!file.endsWith('.js')) continue
       const text = readFileSync(join(root, 'examples', name, file), 'utf8')
       const opening = text.split(/\n(?!\/\/)/, 1)[0] ?? ''
       t.match(opening, /npx preforkd |node examples|[Ss]ee handler\.js/, `${name}/${file}`)
       for (const [path] of opening.matchAll(/examples\/\S+\.js/g)) {
-        t.ok(existsSync(join(root, path)), `${name}: ${path} is there`)
+        t.ok(existsSync(join(root, path)), `${name}: ${path} exists`)
       }
     }
   }
 })
 
-t.test('blocking answers line by line', async (t) => {
+t.test('examples/blocking: responds line by line', async (t) => {
   const server = await start(t, [...handlerOf('blocking'), '--blocking', 'on'])
   t.equal(
     await server.ask({ send: 'echo hello\nprimes 1000000\nconstructor\n\n' }),
@@ -98,7 +98,7 @@ t.test('blocking answers line by line', async (t) => {
   await end(t, server)
 })
 
-t.test('echo sends back what it gets, and npm start is what serves it', async (t) => {
+t.test('examples/echo: echoes its input, and is what npm start serves', async (t) => {
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   t.equal(scripts.start, `node dist/cli/main.js ${handlerOf('echo').join(' ')}`)
   const server = await start(t, handlerOf('echo'))
@@ -111,7 +111,7 @@ t.test('echo sends back what it gets, and npm start is what serves it', async (t
 })
 
 t.test(
-  'slow serves one after the other, or sheds the others with what is to be told',
+  'examples/slow: serves clients in turn, or sheds them with the overload reply',
   async (t) => {
     const answers = async (server: Run) =>
       (await Promise.all([1, 2, 3].map(() => server.ask()))).sort()
@@ -130,7 +130,7 @@ t.test(
   },
 )
 
-t.test('http answers while another kid is blocked', async (t) => {
+t.test('examples/http: responds while another kid is blocked', async (t) => {
   const flags = ['--protocol', 'http', '--kids', '2']
   const server = await start(t, [...handlerOf('http'), ...flags], { SLOW_MS: '300' })
   const [slow, fast] = await Promise.all([bodyOf(server, '/slow'), bodyOf(server, '/fast')])
@@ -140,57 +140,64 @@ t.test('http answers while another kid is blocked', async (t) => {
   await end(t, server)
 })
 
-t.test('program greets who calls, and tells the log', async (t) => {
+t.test('examples/program: greets the client and logs to stderr', async (t) => {
   const server = await start(t, ['--program', 'sh examples/program/greet.sh'])
   const answer = await server.ask({ send: 'Ada\n' })
   t.match(answer, /^Who is it that calls from 127.0.0.1\?\nHello Ada, this is process \d+\.\n$/)
   t.match(await server.logged(/^greeting Ada$/), { kid: 1 })
   await server.stop(t)
   const [greeting, ...others] = complaintsOf(server)
-  t.equal(greeting, 'greeting Ada', 'what a program writes to standard error')
+  t.equal(greeting, 'greeting Ada', "the program's stderr is logged")
   t.strictSame(others, [])
 })
 
-t.test('proxy-protocol says who calls the proxy', async (t) => {
+t.test('examples/proxy-protocol: reports the client address from the PROXY header', async (t) => {
   const server = await start(t, [...handlerOf('proxy-protocol'), '--proxy-protocol', 'required'])
   const answer = await server.ask({ send: 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n' })
   t.equal(answer, '192.0.2.1 port 1234 has called 192.0.2.2 port 80\n')
   await end(t, server)
 })
 
-t.test('haproxy takes its configuration', { skip: without('haproxy') }, async (t) => {
-  await run(t, 'haproxy', '-c', '-f', 'examples/proxy-protocol/haproxy.cfg')
-})
+t.test(
+  'examples/proxy-protocol: haproxy accepts the configuration',
+  { skip: without('haproxy') },
+  async (t) => {
+    await run(t, 'haproxy', '-c', '-f', 'examples/proxy-protocol/haproxy.cfg')
+  },
+)
 
-/** A guest of the chat, who asks for a WebSocket with the key that the RFC has as its example. */
+/** Opens a WebSocket to the chat, with the sample key from RFC 6455. */
 function guestOf(server: Run): Client {
   const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n'
   return server.client({ send: get('/', `Upgrade: websocket\r\nConnection: Upgrade\r\n${key}`) })
 }
 
-t.test('chat has room for all in one slot, and says goodbye', async (t) => {
-  const program = await start(t, [...handlerOf('chat'), '--protocol', 'http'])
-  const ann = guestOf(program)
-  await ann.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/)
-  await ann.heard(/guest 1 is here/)
-  const bob = guestOf(program)
-  await ann.heard(/guest 2 is here/)
-  // A frame of text with 5 bytes. A mask of zeros is one too.
-  bob.socket.write('\x81\x85\0\0\0\0hello', 'latin1')
-  await Promise.all([ann, bob].map((guest) => guest.heard(/guest 2: hello/)))
-  const ended = end(t, program)
-  await Promise.all([ann, bob].map((guest) => guest.heard(/drain/)))
-  for (const { outcome } of [ann, bob]) t.equal((await outcome).result, 'ok')
-  await ended
-})
+t.test(
+  'examples/chat: serves several WebSockets with one slot, and notifies them on drain',
+  async (t) => {
+    const program = await start(t, [...handlerOf('chat'), '--protocol', 'http'])
+    const ann = guestOf(program)
+    await ann.heard(/Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/)
+    await ann.heard(/guest 1 is here/)
+    const bob = guestOf(program)
+    await ann.heard(/guest 2 is here/)
+    // A 5-byte text frame. An all-zero mask is valid.
+    bob.socket.write('\x81\x85\0\0\0\0hello', 'latin1')
+    await Promise.all([ann, bob].map((guest) => guest.heard(/guest 2: hello/)))
+    const ended = end(t, program)
+    await Promise.all([ann, bob].map((guest) => guest.heard(/drain/)))
+    for (const { outcome } of [ann, bob]) t.equal((await outcome).result, 'ok')
+    await ended
+  },
+)
 
-t.test('embed tells what happens, and stops by itself', async (t) => {
+t.test("examples/embed: prints the server's events and stops by itself", async (t) => {
   const program = await run(t, process.execPath, 'examples/embed/main.js')
   const lines = program.stdout.trimEnd().split('\n')
   t.strictSame(lines.slice(0, 2).sort(), ['kid 1 is up', 'kid 2 is up'])
   t.equal(lines.at(-1), '3 accepted, 3 done, 0 lost')
   const count = (what: RegExp) => lines.filter((line) => what.test(line)).length
-  // More often than that on a busy machine, where a kid may be late and another is asked.
+  // A busy machine may need more orders, because a late kid causes another to be ordered.
   t.ok(count(/^kid \d is told to accept 1$/) >= 3)
   t.equal(count(/^the client reads: kid \d \(pid \.\.\.\) echoes$/), 3)
   t.equal(count(/^kid \d has finished 1$/), 3)
@@ -198,7 +205,7 @@ t.test('embed tells what happens, and stops by itself', async (t) => {
   t.strictSame(complaintsOf(program), [])
 })
 
-t.test('rate-limit counts over all kids', async (t) => {
+t.test('examples/rate-limit: counts requests across all kids', async (t) => {
   const flags = ['--messages', 'on', '--kids', '2', '--slots', '4']
   const server = await start(t, [...handlerOf('rate-limit'), ...flags])
   const answers = await Promise.all(Array.from({ length: 7 }, () => server.ask()))
@@ -208,7 +215,7 @@ t.test('rate-limit counts over all kids', async (t) => {
   await end(t, server)
 })
 
-t.test('socket.io reaches the clients of all kids', async (t) => {
+t.test('examples/socket.io: broadcasts to the clients of all kids', async (t) => {
   const pool = ['--protocol', 'http', '--kids', '2', '--pick', 'fair', '--messages', 'on']
   const server = await start(t, [...handlerOf('socket.io'), ...pool])
   const url = `http://127.0.0.1:${portOf(server)}`
@@ -235,7 +242,7 @@ t.test('socket.io reaches the clients of all kids', async (t) => {
 
 const noPython = { skip: without('python3') }
 
-t.test('ipc talks with a program in Python, which is short', noPython, async (t) => {
+t.test('examples/ipc: exchanges messages with a short Python program', noPython, async (t) => {
   const program = await run(t, process.execPath, 'examples/ipc/main.js')
   const text = readFileSync(join(root, 'examples/ipc/main.js'), 'utf8')
   const said = text.matchAll(/^\/\/ {3}(.*)$/gm)
@@ -246,7 +253,7 @@ t.test('ipc talks with a program in Python, which is short', noPython, async (t)
 })
 
 t.test(
-  'scgi answers behind nginx, with what stands beside it',
+  'examples/scgi: responds behind nginx with the included configuration',
   {
     skip: without('nginx'),
   },
@@ -270,7 +277,7 @@ t.test(
   },
 )
 
-t.test('the handlers on the page about SCGI answer', async (t) => {
+t.test('docs/scgi.md: the sample handlers respond', async (t) => {
   const answers: Record<string, RegExp> = {
     'count.mjs': /^Status: 200 OK\r\n.*\r\n\r\nGET \/: 0 bytes\n$/s,
     'hello.mjs': /^Status: 200 OK\r\nX-Kid: 1\r\n.*\r\n\r\nhello\n$/s,
@@ -283,20 +290,24 @@ t.test('the handlers on the page about SCGI answer', async (t) => {
   }
 })
 
-/** The values of a setting in one of the units, in their order. */
+/** All values of a setting in a systemd unit file, in order. */
 function settings(unit: string, name: string): string[] {
   const text = readFileSync(join(root, 'examples/systemd', unit), 'utf8')
   return [...text.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, value]) => value as string)
 }
 
-/** What the unit starts preforkd with. */
+/** The flags that a unit's command passes to preforkd. */
 const unitFlags = (command: string) => command.split(' ').slice(2)
 
-t.test('the flags in the service unit are flags, and its values fit together', async (t) => {
+t.test('examples/systemd: the service unit has valid flags and consistent values', async (t) => {
   const [start = ''] = settings('preforkd.service', 'ExecStart')
   const [check = '', reload] = settings('preforkd.service', 'ExecReload')
   t.match(start, /^\/usr\/bin\/env preforkd /)
-  t.equal(check.replace(' --check ', ' '), start, 'reload checks what start starts')
+  t.equal(
+    check.replace(' --check ', ' '),
+    start,
+    'ExecReload checks the same command that ExecStart runs',
+  )
   t.equal(reload, '/bin/sh -c "kill -HUP $MAINPID"')
   t.match(parseFlags(unitFlags(check)), { action: 'check' })
   const flags = parseFlags(unitFlags(start))
@@ -311,7 +322,7 @@ t.test('the flags in the service unit are flags, and its values fit together', a
   t.equal(flags.texts.get('control'), `/run/${directory}/control`)
 })
 
-t.test('the service unit stops a server and waits for its end', async (t) => {
+t.test('examples/systemd: ExecStop stops the server and waits for its exit', async (t) => {
   const [stop = ''] = settings('preforkd.service', 'ExecStop')
   const script = /^\/bin\/sh -c "(.*)"$/.exec(stop)?.[1] ?? ''
   const server = await start(t, handlerOf('echo'))
@@ -324,7 +335,7 @@ t.test('the service unit stops a server and waits for its end', async (t) => {
 })
 
 t.test(
-  'systemd finds nothing wrong with the units',
+  'examples/systemd: systemd-analyze verify accepts the units',
   {
     skip: without('systemd-analyze'),
   },
@@ -334,7 +345,7 @@ t.test(
   },
 )
 
-t.test('the page about systemd has the same units', async (t) => {
+t.test('docs/systemd.md: contains the same units as examples/systemd', async (t) => {
   const page = readFileSync(join(root, 'docs/systemd.md'), 'utf8')
   for (const kind of ['service', 'socket']) {
     const unit = readFileSync(join(root, `examples/systemd/preforkd.${kind}`), 'utf8')
@@ -348,7 +359,7 @@ t.test('the page about systemd has the same units', async (t) => {
 })
 
 t.test(
-  'what the units set up serves, started by the first client',
+  'examples/systemd: socket activation starts the server for the first client',
   {
     skip: without('systemd-socket-activate'),
   },
@@ -373,7 +384,7 @@ t.test(
   },
 )
 
-/** The code on a page that is marked as a file of that name. */
+/** Extracts the code block that a docs page marks with this file name. */
 function codeOn(page: string, file: string): string {
   const text = readFileSync(join(root, page), 'utf8')
   const marked = text.split(`<!-- file: ${file} -->\n`)[1] ?? ''
@@ -382,27 +393,30 @@ function codeOn(page: string, file: string): string {
   return code
 }
 
-t.test('the library example serves its handler, in some 20 lines', async (t) => {
-  const server = codeOn('docs/configuration.md', 'server.mjs')
-  t.ok(server.split('\n').length <= 25, `${server.split('\n').length} lines`)
-  // Within this package, so that it finds `preforkd` by its name.
-  const cwd = t.testdir({
-    'package.json': readFileSync(join(root, 'package.json'), 'utf8'),
-    dist: t.fixture('symlink', join(root, 'dist')),
-    'h.mjs': codeOn('README.md', 'h.mjs'),
-    'server.mjs': server,
-  })
-  const program = new Run(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
-  const listening = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
-  await until(() => listening.test(program.stdout), 'it to listen')
-  const port = Number(listening.exec(program.stdout)?.[1])
-  const client = new Client(port)
-  t.match((await client.outcome).text, /^hello from kid \d, pid \d+\n$/)
-  await end(t, program)
-  t.match(program.stdout, /1 accepted, 1 done, 0 lost\n$/)
-})
+t.test(
+  'docs/configuration.md: the library example serves its handler in at most 25 lines',
+  async (t) => {
+    const server = codeOn('docs/configuration.md', 'server.mjs')
+    t.ok(server.split('\n').length <= 25, `${server.split('\n').length} lines`)
+    // Copy package.json, so that the example can import `preforkd` by self-reference.
+    const cwd = t.testdir({
+      'package.json': readFileSync(join(root, 'package.json'), 'utf8'),
+      dist: t.fixture('symlink', join(root, 'dist')),
+      'h.mjs': codeOn('README.md', 'h.mjs'),
+      'server.mjs': server,
+    })
+    const program = new Run(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
+    const listening = /listening on tcp:\/\/127\.0\.0\.1:(\d+)\n/
+    await until(() => listening.test(program.stdout), 'it to listen')
+    const port = Number(listening.exec(program.stdout)?.[1])
+    const client = new Client(port)
+    t.match((await client.outcome).text, /^hello from kid \d, pid \d+\n$/)
+    await end(t, program)
+    t.match(program.stdout, /1 accepted, 1 done, 0 lost\n$/)
+  },
+)
 
-t.test('the handler on its page greets, and has its last word', async (t) => {
+t.test('docs/handlers.md: the sample handler greets a client and logs its farewell', async (t) => {
   const file = { 'greeter.mjs': codeOn('docs/handlers.md', 'greeter.mjs') }
   const server = await serve(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
   t.equal(await server.ask({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')

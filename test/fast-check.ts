@@ -1,6 +1,7 @@
 /**
- * fast-check with one seed for all properties, so that a run says the same twice; imported by every test that has some.
- * SEED=random (or a number) and RUNS=100000 look further; what they find becomes a test of its own.
+ * Configures fast-check with a fixed seed, so that runs are reproducible. Every property test
+ * imports it. Use SEED=random (or a number) and RUNS=100000 to search further, and turn any finding
+ * into a regular test.
  */
 
 import fc from 'fast-check'
@@ -8,7 +9,7 @@ import fc from 'fast-check'
 const wanted = process.env.SEED ?? '20260101'
 fc.configureGlobal({
   ...(wanted !== 'random' && { seed: Number(wanted) }),
-  // Otherwise no list and no text has more than 10 members, whatever its `maxLength`.
+  // Otherwise arrays and strings have at most 10 elements, regardless of `maxLength`.
   defaultSizeToMaxWhenMaxSpecified: true,
 })
 

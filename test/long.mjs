@@ -1,9 +1,10 @@
 /**
- * Tests that `npm test` leaves to `npm run test:all`, so that it takes less than three minutes on two cores. They take as
- * long as all others together. Each of them goes through many variants of what a test of `npm test` shows once.
+ * Tests that only `npm run test:all` runs, so that `npm test` takes less than three minutes on two
+ * CPUs. Together they take as long as all the others. Each covers many variants of something that
+ * `npm test` covers once.
  */
 export const long = [
-  // All states and interleavings, within bounds.
+  // Bounded exhaustive exploration of states and interleavings.
   'test/explore/further.test.ts',
   'test/core/canary-orders.test.ts',
   // Traffic spikes, simulated and real.
@@ -14,25 +15,25 @@ export const long = [
   'test/process/units.test.ts',
   'test/process/real-cluster.test.ts',
   'test/release/forking.test.ts',
-  // Keeps all cores busy.
+  // Keeps all CPUs busy.
   'test/kid/kernel/loop/delays.test.ts',
-  // Waits for the timeout of lingering.
+  // Waits for the linger timeout.
   'test/process/overload-reply.test.ts',
-  // Waits for samples, of which there is one a second.
+  // Waits for samples, which are taken once per second.
   'test/process/event-loop.test.ts',
   // Public HTTP probes, and rows of the fault matrix.
   'test/conformance/corpus.test.ts',
   'test/conformance/generated.test.ts',
   'test/faults/quick.test.ts',
-  // Every command of the docs, and every example.
+  // Every command in the docs, and every example.
   'test/docs/commands.test.ts',
   'test/examples.test.ts',
-  // Signals that come while another one is at work.
+  // Signals that arrive while another is being handled.
   'test/cli/signals-others.test.ts',
   'test/cli/signals-reload.test.ts',
   'test/cli/signals-upgrade.test.ts',
   'test/cli/signals-pairs.test.ts',
-  // The lab, and kids and servers that are not ours.
+  // The herd lab, and foreign kids and servers.
   'test/cli/conform.test.ts',
   'test/tools/conform/run.test.ts',
   'test/tools/herd/lab.test.ts',
@@ -40,54 +41,55 @@ export const long = [
   'test/process/own-settings.test.ts',
   'test/process/served-and-gone.test.ts',
   'test/process/servers.test.ts',
-  // The page in a browser, with few and with hundreds of kids.
+  // The status page in a browser, with a few and with hundreds of kids.
   'test/features/admin/page.test.ts',
-  // Clients, kids and files that come to an end in unusual ways.
+  // Clients, kids and files that end in unusual ways.
   'test/process/cut.test.ts',
   'test/process/distant-clients.test.ts',
   'test/process/gone-clients.test.ts',
   'test/process/own-ends.test.ts',
   'test/process/time-limits.test.ts',
-  // All that programs, scripts, monitors and kids of earlier releases use.
+  // Every interface that programs, scripts, monitors and kids of earlier releases rely on.
   'test/release/offer.test.ts',
   'test/release/frozen.test.ts',
-  // Servers of earlier releases, which are built for that.
+  // These build and run earlier releases.
   'test/release/files.test.ts',
   'test/release/upgrade.test.ts',
   'test/release/overwritten.test.ts',
-  // Kids that hang in every way, each for seconds; `ctl-inspect.test.ts` takes a stack too.
+  // Kids that block in every way, each for seconds. `ctl-inspect.test.ts` also captures a stack.
   'test/process/stacks.test.ts',
   'test/process/blocked-kids.test.ts',
-  // Reloads under load, one after another, for streams, pages and jobs.
+  // Repeated reloads under load, with streams, pages and jobs.
   'test/process/leave-timeout.test.ts',
   'test/cli/one-release.test.ts',
   'test/cli/jobs.test.ts',
   // Programs that take seconds to open a port.
   'test/cli/late-ports.test.ts',
   'test/release/slow-start.test.ts',
-  // Several deploys each, for every way to serve; `rollback.test.ts` deploys by symlink too.
+  // Several deploys for each way of serving. `rollback.test.ts` also deploys by symlink.
   'test/cli/deploy-symlink.test.ts',
   'test/cli/deploy-pinned.test.ts',
   'test/cli/deploy-environment.test.ts',
-  // Bad releases and canaries in all variants; `process/reload-check.test.ts` has one of each.
+  // All variants of bad releases and canaries. `process/reload-check.test.ts` covers one of each.
   'test/cli/reload-check.test.ts',
   'test/cli/canary.test.ts',
-  // Apps that work after their responses, and those that can run only once.
+  // Apps with background work after their responses, and apps that allow only one instance.
   'test/process/afterwards.test.ts',
   'test/cli/runs-once.test.ts',
-  // A program's output, and servers in trouble, as their users see them.
+  // What users see of a program's output, and of unhealthy servers.
   'test/cli/app-output.test.ts',
   'test/cli/health.test.ts',
-  // What the simulated server predicts.
+  // The predictions of the simulator.
   'test/tools/simulate/queues.test.ts',
   'test/cli/simulate.test.ts',
-  // Several hosts, and pods as Kubernetes treats them.
+  // Several hosts behind a load balancer, and Kubernetes-style pods.
   'test/outside/outside.test.ts',
-  // The packed package, which `npm run installs` tries with every package manager.
+  // The packed package. `npm run installs` also tries it with every package manager.
   'test/package/package.test.ts',
-  // What kids may cost their parent, and clients that give up at any moment: many cases each.
+  // Many cases of the resources that kids can cost their parent.
   'test/parent/costs-of-kids.test.ts',
-  // Settings of apps, certificates, and requests that wait, in all their variants: users of every pool meet each of them once.
+  // All variants of app settings, certificates and waiting requests. The user tests cover each of
+  // them once.
   'test/conformance/suites/preloads.test.ts',
   'test/features/http/own-limits.test.ts',
   'test/process/requests.test.ts',
@@ -96,7 +98,7 @@ export const long = [
   'test/process/as-under-node.test.ts',
   // Port 0 and hundreds of ports, across reloads and upgrades.
   'test/cli/any-port.test.ts',
-  // The rest.
+  // Other slow tests.
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',
   'test/process/identity.test.ts',

@@ -1,6 +1,6 @@
 /**
- * Puts each module of src as JavaScript into `.tap/src`, for programs of tests that use preforkd's inner modules without being
- * compiled themselves. Those in dist are joined to a few files.
+ * Transpiles each module of src into `.tap/src`, for uncompiled test fixtures that import
+ * preforkd's internal modules. They cannot use dist, which is bundled.
  */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -22,7 +22,7 @@ const { outputFiles } = await build({
   logLevel: 'warning',
   write: false,
 })
-// Another run may be using those that are there.
+// Skip unchanged files, because another test run may be reading them.
 for (const { path, text } of outputFiles) {
   if (existsSync(path) && readFileSync(path, 'utf8') === text) continue
   mkdirSync(dirname(path), { recursive: true })

@@ -1,4 +1,7 @@
-/** `npm run test:nodes`: all tests under each version of Node.js that is supported, and a table of what came out. */
+/**
+ * `npm run test:nodes`: runs all tests under each supported Node.js version, and prints a table of
+ * the results.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, openSync, readFileSync } from 'node:fs'
@@ -8,7 +11,10 @@ import { dirname, join } from 'node:path'
 const versions = process.env.NODES?.split(',') ?? ['20', '22', '24', '26']
 const results = '.tap/nodes'
 
-/** The binary of a version, from the package `node`; installed once, outside the project. */
+/**
+ * Installs a version from the npm package `node`, outside the project, and returns the path of its
+ * binary.
+ */
 function install(version) {
   const folder = join(tmpdir(), 'preforkd-nodes', version)
   mkdirSync(folder, { recursive: true })
@@ -18,7 +24,7 @@ function install(version) {
   return join(folder, 'node_modules/node/bin/node')
 }
 
-/** Runs all tests, or the files that are named. */
+/** Runs all tests, or the named files, under one version. */
 function run(version) {
   const node = install(version)
   const file = join(results, `${version}.tap`)

@@ -1,4 +1,7 @@
-/** Loaded by tap before a single test file (see .taprc): runs it compiled instead, as `npm test` does, and ends with it. */
+/**
+ * A tap preload for running a single test file (see .taprc). It runs the compiled file instead, as
+ * `npm test` does, and exits with its code.
+ */
 
 import { spawn } from 'node:child_process'
 import { relative } from 'node:path'

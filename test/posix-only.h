@@ -1,11 +1,11 @@
 /*
- * Makes the native code believe that it is on a system with POSIX alone, as macOS and the BSDs nearly are. test/posix.mjs
- * includes this before every source file, with PREFORKD_POSIX_ONLY defined.
+ * Makes the native code compile as if for a plain POSIX system, much like macOS and the BSDs.
+ * test/posix.mjs includes this before every source file, with PREFORKD_POSIX_ONLY defined.
  */
 
 #pragma once
 
-/* Everything that is for this system comes first, because the headers must know the truth. */
+/* Include the system headers first, because they must see the real platform macros. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -32,7 +32,10 @@
 #include <node_api.h>
 #include <uv.h>
 
-/* No accept4, pipe2, length of a queue, signal at a parent's death, pidfd, timerfd, waitid, seccomp and prctl. */
+/*
+ * Hides accept4, pipe2, the backlog length, the parent-death signal, pidfd, timerfd, waitid,
+ * seccomp and prctl.
+ */
 #undef __linux__
 #undef SOCK_CLOEXEC
 #undef SOCK_NONBLOCK

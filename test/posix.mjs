@@ -1,13 +1,13 @@
 /**
- * `npm run test:posix`: runs the tests of test/process, or the files that are named, with native code that believes that the
- * system has POSIX alone (posix-only.h). So the half of the code that is for macOS and the BSDs runs on Linux, too.
+ * `npm run test:posix`: runs the tests in test/process, or the named files, with native code built
+ * for plain POSIX (posix-only.h). This exercises the code paths for macOS and the BSDs on Linux.
  */
 
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { inCopy, run } from './copy.mjs'
 
-/** How kids are confined and what they cannot hide: much of it only Linux can do. */
+/** Tests of kid confinement and tamper detection, much of which needs Linux. */
 const ofLinux = ['hidden-deaths', 'identity', 'inheritance', 'inventory', 'meddling']
 
 inCopy('posix', (_, copy) => {
@@ -20,7 +20,7 @@ inCopy('posix', (_, copy) => {
     .map((file) => file.slice(0, -'.test.ts'.length))
   const all = names.filter((name) => !ofLinux.includes(name))
   const files = named.length > 0 ? named : all.map((name) => `test/process/${name}.test.ts`)
-  // Tests of what needs more than POSIX see this variable (test/harness/posix-only.ts).
+  // Tests that need more than POSIX check this variable (test/harness/posix-only.ts).
   const env = { ...process.env, PREFORKD_POSIX_ONLY: '1' }
   run(process.execPath, ['test/all.mjs', ...files], { cwd: copy, env })
 })

@@ -1,6 +1,6 @@
 /**
- * Runs the tests of test/system, or the files that are named, with native code that AddressSanitizer and UBSan watch.
- * Everything is made in a temporary folder. Linux with gcc and patchelf only.
+ * Runs the tests in test/system, or the named files, with native code built with AddressSanitizer
+ * and UBSan. Everything is built in a temporary folder. Needs Linux, gcc and patchelf.
  */
 
 import { cpSync, readdirSync, writeFileSync } from 'node:fs'
@@ -9,12 +9,18 @@ import { inCopy, run } from './copy.mjs'
 
 const sanitizers = '-fsanitize=address,undefined'
 
-/** Node.js leaves memory to the kernel when it ends, and has a handler for SIGSEGV of its own. */
+/** Node.js does not free its memory on exit, and installs its own SIGSEGV handler. */
 const settings = 'detect_leaks=0:handle_segv=0'
-/** The launcher has no environment. AddressSanitizer asks it for its settings by this function. */
+/**
+ * The launcher runs without an environment, so AddressSanitizer gets its options from this
+ * function.
+ */
 const ownSettings = `const char *__asan_default_options(void) { return "${settings}"; }\n`
 
-/** A Node.js that has AddressSanitizer from its start: an addon cannot bring it along later. No variable is needed, which some kids would not get. */
+/**
+ * Makes a copy of Node.js that links libasan, which an addon cannot load later. This avoids
+ * LD_PRELOAD, which some kids would not inherit.
+ */
 function watchedNode(folder) {
   const node = join(folder, 'node')
   cpSync(process.execPath, node)

@@ -1,20 +1,21 @@
 /**
- * Records the tests that a run skips, so that CI can run them as root. The reason does not matter,
- * so a test that needs root has to be in no list and to use no special words.
+ * Records the tests that a run skips, so that CI can rerun them as root. Any skip reason counts, so
+ * a test that needs root does not have to be listed or use special wording.
  */
 
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 /**
- * Collects titles of top-level tests from the TAP parser of a process: those that are `skipped`, as
- * a whole or in part, and those that are `reported`, as run or skipped. A test that TAP_GREP has
- * filtered out is in neither set, because it is a bare "ok".
+ * Collects the titles of top-level tests from a process's TAP parser: `skipped` if wholly or partly
+ * skipped, and `reported` if run or skipped. A test that TAP_GREP filtered out is in neither set,
+ * because it appears as a bare "ok".
  */
 export function watchTests(parser) {
   const reported = new Set()
   const skipped = new Set()
-  // Of the top-level test under way. Its result, which has the title, comes after its subtests.
+  // The state of the current top-level test. Its result line, with the title, comes after its
+  // subtests.
   let hasRun = false
   let hasSkipped = false
   const watchSubtest = (subtest) => {
@@ -32,7 +33,7 @@ export function watchTests(parser) {
   return { reported, skipped }
 }
 
-/** Appends one line for a process that has skipped tests. */
+/** Appends one line to the log if the process skipped any tests. */
 export function logSkipped(path, files, titles) {
   mkdirSync(dirname(path), { recursive: true })
   if (titles.size > 0) appendFileSync(path, `${JSON.stringify({ files, titles: [...titles] })}\n`)
@@ -44,7 +45,7 @@ export function readSkipLog(path) {
   return lines.map((line) => JSON.parse(line))
 }
 
-/** The environment variables by which tap runs only the top-level tests with these titles. */
+/** The environment variables that make tap run only the top-level tests with these titles. */
 export function onlyTitles(titles) {
   const escaped = titles.map((title) => title.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'))
   return { TAP_GREP: `/^(${escaped.join('|')})$/`, TAP_FILTER_QUIETLY: '1' }

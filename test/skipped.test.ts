@@ -1,4 +1,7 @@
-/** CI runs as root the tests that an ordinary user skips. None may be missed. */
+/**
+ * CI reruns as root the tests that an ordinary user skips. These tests make sure that none is
+ * missed.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -9,20 +12,20 @@ import { logSkipped, onlyTitles, readSkipLog, watchTests } from './skipped.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 
-/** Files that ask whether they run as root for another purpose than to skip a test. */
+/** Files that check for root for a purpose other than skipping a test. */
 const mayAskForRoot: Readonly<Record<string, string>> = {
   'start.mjs': 'root has no use for XDG_RUNTIME_DIR',
-  'faults/needs.ts': 'rows are skipped by these',
+  'faults/needs.ts': 'it decides which fault rows are skipped',
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
   'features/logs/log-file.test.ts': 'skips one test as root, and one as another user',
   'compare/proxies.ts': 'a benchmark',
-  'system/identity.test.ts': 'any user but root will do',
+  'system/identity.test.ts': 'it works for any user except root',
 }
 
-/** A reason to skip, or root that becomes an ordinary user. */
+/** Matches a skip reason, or a switch from root to an ordinary user. */
 const isHarmless = /needs root|\? \{ uid: /
 
-test('no test does more as root without being skipped for other users', async (t) => {
+test('skipped tests: a test that does more as root is skipped for other users', async (t) => {
   const asks =
     /gete?uid(\?\.|!)?\(\) [!=]== 0|(noOtherUser|notAsRoot) [!=]==|\bif \(!?(noOtherUser|notAsRoot)/
   const found = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
@@ -33,7 +36,7 @@ test('no test does more as root without being skipped for other users', async (t
         .filter((line) => asks.test(line) && !isHarmless.test(line))
         .map((line) => `${file}: ${line.trim()}`),
     )
-  t.strictSame(found, [], "use { skip: 'needs root' }, or give the reason in mayAskForRoot")
+  t.strictSame(found, [], "use { skip: 'needs root' }, or give the reason in allowedRootChecks")
 })
 
 const sample = `import { test } from 'tap'
@@ -48,7 +51,7 @@ test('outer', async (t) => {
 })
 `
 
-test('the tests that a run has skipped are run again, and no others', async (t) => {
+test('skipped tests: a rerun runs exactly the tests that were skipped', async (t) => {
   const run = (env: object) => {
     const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', sample], {
       cwd: root,

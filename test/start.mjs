@@ -1,4 +1,7 @@
-/** Runs a compiled test, given as argument, as if Node.js had been started with it alone: what it starts inherits nothing of tap. */
+/**
+ * Runs the compiled test in its argument as if Node.js had been started with it directly, so that
+ * child processes inherit nothing from tap.
+ */
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,14 +11,14 @@ import { pathToFileURL } from 'node:url'
 for (const name of Object.keys(process.env)) {
   if (name.startsWith('_TAPJS_')) delete process.env[name]
 }
-// An ordinary user's servers have their control sockets below XDG_RUNTIME_DIR. It may be unset, and
-// the real one has the user's own servers.
+// A non-root server puts its control socket under XDG_RUNTIME_DIR. That variable may be unset, and
+// the real directory holds the user's own servers.
 if (process.geteuid?.() !== 0) {
   const runtimeDirectory = mkdtempSync(join(tmpdir(), 'preforkd-'))
   process.env.XDG_RUNTIME_DIR = runtimeDirectory
   process.on('exit', () => rmSync(runtimeDirectory, { recursive: true, force: true }))
 }
-// Not by a flag: kids get the flags of their parent, which here is the test.
+// Do not use the flag, because kids inherit the flags of their parent, which is this process.
 process.setSourceMapsEnabled(true)
 process.argv.splice(1, 1)
 await import(pathToFileURL(process.argv[1]).href)

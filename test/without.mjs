@@ -8,7 +8,9 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { dirname, join } from 'node:path/posix'
 import { inCopy, run } from './copy.mjs'
 
-/** Here a line names a feature or a tool. Whatever else imports one needs it. */
+/**
+ * Registry files that list the features and tools. Any other import of one is a real dependency.
+ */
 const lists = [
   'features/in-parent.ts',
   'features/in-kids.ts',
@@ -19,7 +21,10 @@ const lists = [
 ]
 const imports = /(?:from|import\(|import) ?'(\.[^']+)\.js'/g
 
-/** The folder that is deleted as a whole: a feature, a tool, or the command. Undefined in the kernel. */
+/**
+ * The removable folder that a file belongs to: a feature, a tool or the CLI. Undefined for the base
+ * server.
+ */
 const partOf = (file) => /^((features|tools)\/[^/]+|cli)\//.exec(file)?.[1]
 
 function importsOf(src, file) {
@@ -27,7 +32,7 @@ function importsOf(src, file) {
   return [...text.matchAll(imports)].map(([, path]) => join(dirname(file), path))
 }
 
-/** These parts, and all that need one of them. */
+/** These parts, plus all that depend on them directly or indirectly. */
 function withNeeding(src, parts) {
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts') && partOf(file) && !lists.includes(file))
@@ -40,7 +45,7 @@ function withNeeding(src, parts) {
   return [...gone]
 }
 
-/** Deletes the lines of a list that name what is gone, and the names that they bring. */
+/** Removes a registry file's imports of deleted modules, and the uses of the imported names. */
 function shorten(src, file) {
   const lacks = (line) =>
     [...line.matchAll(imports)].some(
@@ -63,7 +68,7 @@ function shortenLists(src) {
   for (const file of lists) if (existsSync(join(src, file))) shorten(src, file)
 }
 
-/** Deletes the entry points that are gone. */
+/** Removes the deleted entry points from package.json. */
 function shortenPackage(copy) {
   const path = join(copy, 'package.json')
   const { exports, bin, ...rest } = JSON.parse(readFileSync(path, 'utf8'))
@@ -77,7 +82,10 @@ function shortenPackage(copy) {
   writeFileSync(path, JSON.stringify(shorter, null, 2))
 }
 
-/** Deletes what does not compile any more: tests of what is gone, and tools that name its options. The rest must compile. */
+/**
+ * Deletes the tests of removed features and the tools that use their options, which no longer
+ * compile. Everything else must compile.
+ */
 function deleteBroken(copy) {
   for (;;) {
     const errors = tsc(copy)
@@ -94,7 +102,7 @@ function deleteBroken(copy) {
   }
 }
 
-/** The errors, one a line. */
+/** Runs tsc and returns its error lines. */
 function tsc(copy) {
   const { stdout } = spawnSync('npx', ['tsc', '--noEmit', '--pretty', 'false'], {
     cwd: copy,
@@ -103,7 +111,10 @@ function tsc(copy) {
   return stdout.split('\n').filter((line) => /^\w/.test(line))
 }
 
-/** All that `npm test` has; or those below the folders in TESTS, as in TESTS=core,options. */
+/**
+ * The test files under the folders in TESTS, such as TESTS=core,options. If unset, an empty list,
+ * which runs all of `npm test`.
+ */
 function testsIn(copy) {
   const folders = process.env.TESTS?.split(',') ?? []
   return folders.flatMap((folder) =>
