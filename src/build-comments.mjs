@@ -1,6 +1,6 @@
 /**
- * Writes into the types in dist what each option means and its default, because editors show the comments there. The last
- * step of `npm run build`.
+ * Adds each option's description and default to the .d.ts files in dist as JSDoc, so that editors
+ * show them. This is the last step of `npm run build`.
  */
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -26,7 +26,8 @@ const dist = `${root}dist/`
 const files = readdirSync(dist, { recursive: true, encoding: 'utf8' })
 for (const name of files.filter((name) => /\/rows\/\w+\.d\.ts$|\/options\.d\.ts$/.test(name))) {
   const types = readFileSync(dist + name, 'utf8')
-  // The compiler writes only types that have changed, so an earlier build may have left its comment.
+  // tsc rewrites only declarations that changed, so a comment from an earlier build may still be
+  // there.
   const rows = /^(?: {4}\/\*\* .* \*\/\n)?( {4}(\w+): \{)(?=\n +kind: )/gm
   const commented = types.replaceAll(rows, (_, row, option) => {
     const standard = defaultText(option)

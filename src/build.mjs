@@ -1,8 +1,8 @@
 /**
- * Makes the programs in dist from src, for `npm run build`. The types beside them come from the TypeScript compiler.
+ * Bundles src into dist for `npm run build`. The .d.ts files come from the TypeScript compiler.
  *
- * Parent and kid are one file each. A parent reads both when it starts, and needs neither of them any more. Besides, one file
- * takes less time to load than a hundred modules.
+ * The parent and the kid are one bundle each. A parent reads both at startup and never needs the
+ * files again. A single file also loads faster than a hundred modules.
  */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { build } from 'esbuild'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
-/** To measure coverage: with maps, and under their real names. */
+/** Coverage builds have source maps and use the real file names. */
 const isMeasured = process.argv.includes('--coverage')
 const nameOfKid = isMeasured ? pathToFileURL(join(dist, 'kid.cjs')) : 'preforkd/dist/kid.cjs'
 
@@ -23,7 +23,7 @@ const common = {
   bundle: true,
   platform: 'node',
   target: 'node20',
-  // Its main file loads the others in a way that cannot be bundled.
+  // The package's main file loads its modules in a way that esbuild cannot bundle.
   alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
   logLevel: 'warning',
   sourcemap: isMeasured,
@@ -34,7 +34,10 @@ function write(name, text) {
   writeFileSync(join(dist, name), text)
 }
 
-/** Makes one file of all that `contents` requires. Returns the folders of the packages in it. */
+/**
+ * Bundles `contents` and its dependencies into one file. Returns the folders of the bundled
+ * packages.
+ */
 async function buildProgram(name, contents, how) {
   const { metafile } = await build({
     ...common,
@@ -50,7 +53,10 @@ async function buildProgram(name, contents, how) {
   return paths.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
 }
 
-/** A kid may log after its packages have gone from disk. So they are in its file, and still loaded only when it does. */
+/**
+ * Bundles pino into the kid, because a kid may log after node_modules was deleted. It still loads
+ * lazily.
+ */
 const withPino = {
   name: 'with-pino',
   setup({ onLoad, onEnd }) {
@@ -69,17 +75,17 @@ const withPino = {
   },
 }
 
-/** The tools are a program of their own: no server needs them. */
+/** The tools get their own bundle, because no server needs them. */
 const withoutTools = {
   name: 'without-tools',
   setup: ({ onResolve }) =>
     onResolve({ filter: /^\.\.\/all\.js$/ }, () => ({ path: './tools.cjs', external: true })),
 }
 
-/** Some may have been left out. */
+/** A feature may have been removed with `npm run without`. */
 const isThere = ([, source]) => existsSync(join(root, 'src', `${source}.ts`))
 
-/** What the parent's file offers. Each part is run only when it is asked for. */
+/** The exports of the parent bundle. Each one is evaluated on first use. */
 const parts = [
   ['index', 'index'],
   ['service', 'features/service/index'],
@@ -90,7 +96,7 @@ const packages = [
   ...(await buildProgram(
     'parent.cjs',
     parts.map(([name, source]) => `exports.${name} = () => require('./${source}.js')`).join('\n'),
-    // All but p-timeout, which CommonJS cannot load.
+    // p-timeout cannot be external like these, because CommonJS cannot load it.
     { external: ['commander', 'pino'], plugins: [withoutTools] },
   )),
   ...(await buildProgram('tools.cjs', "export * from './tools/all.js'", {
@@ -104,19 +110,24 @@ const packages = [
     {
       plugins: [withPino],
       footer: {
-        // In stacks, a descriptor would say nothing.
+        // Without sourceURL, stack traces would show the path of a file descriptor.
         js: `if (require.main === module) exports.main()\n//# sourceURL=${nameOfKid}`,
       },
     },
   )),
 ]
 
-/** What a handler imports: package.json says which files these are. The parent's are in its file. */
+/**
+ * The entry points that handlers import, from package.json. The parent's are in the parent bundle.
+ */
 const { exports: entries } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const { '.': _, './service': __, './package.json': ___, ...imported } = entries
 const moduleOf = (path) => path.replace(/^\.\/dist\/|(\.d\.ts|\.js)$/g, '')
 
-/** These, the programs of the lab, and what stands where servers of the first release look for it. */
+/**
+ * Standalone modules: the handler entry points, the herd lab's programs, and the path that servers
+ * of the first release load.
+ */
 const alone = {
   ...Object.fromEntries(
     Object.values(imported).map((each) => [moduleOf(each.default), moduleOf(each.types)]),
@@ -161,14 +172,17 @@ else require('../parent.cjs').command().command()
 `,
 )
 
-/** By these paths, parents of the first release load kids, and their admin interface. A parent without /proc does so too. */
+/**
+ * Parents of the first release load kids and the admin interface from these paths. So does a parent
+ * without /proc.
+ */
 write('kid/main.js', "import kid from '../kid.cjs'\nkid.main()\n")
 write('kid/app.js', "import kid from '../kid.cjs'\nawait kid.app()\n")
 for (const name of isThere(['', alone['admin/desk']]) ? ['resources', 'steering'] : []) {
   write(`admin/${name}.js`, "export * from './desk.js'\n")
 }
 
-/** The licences of the packages that are in our files: they ask for that. */
+/** The licences of the bundled packages require that their text is included. */
 const licences = [...new Set(packages)].map((folder) => {
   const names = ['LICENSE', 'LICENSE.md', 'license', 'license.md']
   const file = names.map((name) => join(root, folder, name)).find(existsSync)

@@ -1,6 +1,9 @@
-/** Straight columns and small bars of text, for people who read them in a terminal. Pure. */
+/** Aligned columns and sparkline bars for terminal output. Pure. */
 
-/** Writes each row as a line without trailing blanks. `isRight` says which columns stand at their right side, as numbers do. */
+/**
+ * Formats each row as a line without trailing spaces. `isRight` selects the right-aligned columns,
+ * e.g. for numbers.
+ */
 export function aligned(
   rows: readonly (readonly string[])[],
   isRight: (column: number) => boolean = () => false,
@@ -16,7 +19,7 @@ export function aligned(
 
 const bars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
 
-/** A bar for a number from 0 to 1. */
+/** The sparkline character for a fraction from 0 to 1. */
 export function barOf(part: number): string {
   return bars[Math.max(0, Math.ceil(part * bars.length) - 1)] as string
 }

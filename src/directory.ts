@@ -1,16 +1,22 @@
-/** The working directory, by the name that the user gave it: a symlink to a release points to the next one after a deploy. */
+/**
+ * Tracks the working directory under the path that the user typed, because a deploy repoints a
+ * symlink such as `current` to the next release.
+ */
 
 import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 
-/** Where this process was started, with symlinks resolved. */
+/** The working directory at startup, with symlinks resolved. */
 const started = currentDirectory()
-/** The same directory as the user calls it. */
+/** The same directory under the user's path, which may contain symlinks. */
 const named = started === undefined ? undefined : nameOf(started)
-/** Where the name pointed when this process last entered it. */
+/** The real directory that `logicalCwd` pointed to when this process last entered it. */
 let entered = started
 
-/** Node.js caches it. Undefined if the directory was removed before the first call. */
+/**
+ * Returns undefined if the directory was removed before the first call. After that, Node.js caches
+ * the result.
+ */
 function currentDirectory(): string | undefined {
   try {
     return process.cwd()
@@ -20,8 +26,8 @@ function currentDirectory(): string | undefined {
 }
 
 /**
- * A shell keeps the name in PWD. A service manager does not, but then the command line often has
- * it: `/srv/current/server.js`.
+ * Finds the user's path for `directory`. A shell keeps it in PWD. A service manager does not, but
+ * then the command line often contains it: `/srv/current/server.js`.
  */
 function nameOf(directory: string): string {
   const given = process.argv.slice(1).map((word) => word.replace(/^--[\w-]+=/, ''))
@@ -40,7 +46,7 @@ function withAncestors(path: string): string[] {
     : []
 }
 
-/** Undefined if there is no such file, or if it cannot be reached. */
+/** Returns undefined if the file is missing or inaccessible. */
 export function statIfAny(path: string): Stats | undefined {
   try {
     return statSync(path)
@@ -49,19 +55,25 @@ export function statIfAny(path: string): Stats | undefined {
   }
 }
 
-/** An absolute path. Undefined if the directory was removed before this process could ask. */
+/**
+ * The absolute working directory, symlinks included. Undefined if it was removed before this
+ * process could read it.
+ */
 export function workingDirectory(): string | undefined {
   const now = currentDirectory()
   return now === entered ? named : now
 }
 
-/** The name of the working directory if it goes through a symlink, so that a deploy may move it. */
+/**
+ * The working directory if its path goes through a symlink that a deploy may repoint, or else
+ * undefined.
+ */
 export function linkedDirectory(): string | undefined {
   const isLinked = currentDirectory() === entered && named !== started
   return isLinked && named !== undefined && existsSync(named) ? named : undefined
 }
 
-/** Enters the release that the name of the working directory points to now. */
+/** Calls chdir to enter the release that the working directory's symlink points to now. */
 export function followLinkedDirectory(): void {
   const link = linkedDirectory()
   if (link === undefined) return
@@ -69,16 +81,20 @@ export function followLinkedDirectory(): void {
     process.chdir(link)
     entered = currentDirectory()
   } catch {
-    // The release is closed to this user, or has just been deleted. Reading its files will say so.
+    // The release is not accessible to this user, or was just deleted. Reading its files will
+    // report that.
   }
 }
 
-/** Makes a path absolute, as seen from the working directory. */
+/** Resolves a path against the working directory. */
 export function absolutePath(path: string): string {
   return resolve(workingDirectory() ?? '/', path)
 }
 
-/** A path by the name of the working directory. Node.js makes that of the program absolute by the system's name. */
+/**
+ * Rewrites a path to go through the working directory's symlink. Node.js makes `process.argv[1]`
+ * absolute with the real path.
+ */
 export function asNamed(path: string): string {
   return started !== undefined && named !== undefined && path.startsWith(`${started}/`)
     ? named + path.slice(started.length)
@@ -87,10 +103,10 @@ export function asNamed(path: string): string {
 
 /**
  * Resolves the directory symlinks in an absolute path. A symlink to a file keeps its name, as in
- * `process.argv[1]`. If the directory cannot be reached, the path stays as it is.
+ * `process.argv[1]`. If the directory is inaccessible, the path is returned unchanged.
  *
- * This calls realpath(3). The module loader of Node.js caches where a symlink pointed for ever, so
- * the parent must never give it a path through a symlink that a deploy switches.
+ * This calls realpath(3). Node's module loader caches symlink targets forever, so the parent must
+ * never give it a path through a symlink that a deploy switches.
  */
 export function resolveDirectories(path: string): string {
   try {

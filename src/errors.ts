@@ -1,19 +1,25 @@
-/** The error classes, one for each party at fault. Thrown when a promise to the caller cannot be kept. */
+/** The error classes, one for each cause of failure, and the exit codes that go with them. */
 
 import { knowInEveryCopy } from './every-copy.js'
 
-/** The exit codes of the command, by party at fault. */
+/** The CLI's exit codes, by cause. */
 export const exitCodes = {
   stopped: 0,
   failed: 1,
   usage: 2,
   kidsCannotStart: 3,
   cannotListen: 4,
-  /** From a kid: another kid would fail in the same way, so stop the server. (s6 uses the same number for this.) */
+  /**
+   * A kid's exit code: any other kid would fail in the same way, so stop the server. s6 uses the
+   * same number.
+   */
   doNotRestart: 125,
 } as const
 
-/** Base of all errors that preforkd throws on purpose: one plain sentence and an exit code. */
+/**
+ * The base class of all errors that preforkd throws on purpose. Each has a one-sentence message and
+ * an exit code.
+ */
 export abstract class PreforkdError extends Error {
   abstract readonly exitCode: number
 
@@ -22,39 +28,44 @@ export abstract class PreforkdError extends Error {
   }
 }
 
-/** The caller's fault: an option, a flag or the configuration file asks for something impossible. */
+/** An option, a flag or the configuration file is invalid. */
 export class UsageError extends PreforkdError {
   readonly exitCode = exitCodes.usage
 }
 
-/** Throws UsageError with this sentence if something is wrong. */
+/** Throws a UsageError with `message` if the condition holds. */
 export function refuseIf(isWrong: boolean, sentence: string): void {
   if (isWrong) throw new UsageError(sentence)
 }
 
-/** The fault of the address: preforkd cannot listen there. It is taken, does not exist on this machine, or needs more rights. */
+/**
+ * preforkd cannot listen on an address: it is in use, does not exist on this machine, or needs more
+ * privileges.
+ */
 export class ListenError extends PreforkdError {
   readonly exitCode = exitCodes.cannotListen
 }
 
-/** The handler's fault, or that of the program given as `kid`: no kid comes up. */
+/** No kid comes up, because the handler or the `kid` program fails. */
 export class KidError extends PreforkdError {
   readonly exitCode = exitCodes.kidsCannotStart
 }
 
-/** A kid's wish: by exit code 125 it has asked to stop the server. */
+/** A kid asked to stop the server by exiting with code 125. */
 export class KidStopError extends PreforkdError {
   readonly exitCode = exitCodes.failed
 }
 
-/** What the user can do if the system lacks something, by errno. */
+/** Advice for the user when the system runs out of a resource, by errno. */
 const remedies: Readonly<Record<string, string>> = {
   EMFILE: 'too many open files; raise the limit with ulimit -n, or LimitNOFILE= in systemd',
   ENFILE: 'too many open files on this machine; raise fs.file-max',
   ENOSPC: 'the disk is full',
 }
 
-/** The system's fault: it refused a call that a healthy system grants. `code` is the name of the errno, such as EMFILE. */
+/**
+ * A system call failed that succeeds on a healthy system. `code` is the errno name, such as EMFILE.
+ */
 export class SystemError extends PreforkdError {
   readonly exitCode = exitCodes.failed
   readonly code: string
@@ -65,7 +76,7 @@ export class SystemError extends PreforkdError {
   }
 }
 
-/** The fault of preforkd: its own books contradict each other. Please report it. */
+/** A bug in preforkd: its internal state is inconsistent. Please report it. */
 export class InternalError extends PreforkdError {
   readonly exitCode = exitCodes.failed
 
@@ -80,15 +91,15 @@ knowInEveryCopy({
 })
 
 /**
- * What a sentence says of its cause. The other lines of a message show code, or which file needed another. Without them each
- * line of the log is a sentence.
+ * The first line of an error's message. Later lines hold source code or a require stack, and would
+ * break the rule of one sentence per log line.
  */
 export function reasonOf(error: unknown): string {
   const text = error instanceof Error ? error.message : String(error)
   return text.split('\n', 1)[0] as string
 }
 
-/** What is said of an error that a file of the user has thrown. */
+/** Formats an error that the user's code has thrown as `Name: first line`. */
 export function firstLine(error: unknown): string {
   return error instanceof Error ? `${error.name}: ${reasonOf(error)}` : reasonOf(error)
 }

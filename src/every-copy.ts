@@ -1,6 +1,9 @@
-/** Makes `instanceof` know the objects of every copy of this package: a handler may import another one than its kid runs. */
+/**
+ * Makes `instanceof` work across copies of this package, because a handler may import a different
+ * copy than its kid runs.
+ */
 
-/** Call this for each class that users import. The names of classes are the same in all releases. */
+/** Call this for each class that users import. Class names must stay the same in all releases. */
 export function knowInEveryCopy(
   classes: Record<string, abstract new (...args: never[]) => object>,
 ) {
@@ -9,7 +12,7 @@ export function knowInEveryCopy(
     Object.defineProperty(type.prototype, mark, { value: true })
     Object.defineProperty(type, Symbol.hasInstance, {
       value(this: unknown, value: { [mark]?: boolean } | null | undefined) {
-        // A class of the user may extend this one.
+        // Use the default check for a user's subclass.
         if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value)
         return value?.[mark] === true
       },

@@ -1,4 +1,4 @@
-/** The public API: re-exports, nothing else. */
+/** The public API. Only re-exports. */
 
 import './unbundled.js'
 import './features/in-parent.js'

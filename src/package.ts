@@ -1,16 +1,17 @@
-/** This package: the folder of its files, and its version. */
+/** Locates this package's folder and reads its version. */
 
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from './errors.js'
 
-/** Read once: a deploy may remove the files while a server runs. */
+/** Cached, because a deploy may remove the files while a server runs. */
 let found: ReturnType<typeof packageAbove> | undefined
 
 /**
- * The folder of this package, whichever file of it this module is a part of.
- * @throws UsageError if a bundle of another program has swallowed this module: kids and native code are not beside it
+ * The root folder of this package, whichever bundle this module is part of.
+ * @throws UsageError if another program has bundled this module, because the kid and the addon are
+ * then not next to it
  */
 export function packageFolder(): string {
   return ours().folder
@@ -21,7 +22,7 @@ export function version(): string {
   return ours().version
 }
 
-/** The path of a program in `dist`, such as `cli/main.js`. */
+/** The path of a file in `dist`, such as `cli/main.js`. */
 export function builtFile(name: string): string {
   return join(packageFolder(), 'dist', name)
 }
@@ -32,7 +33,7 @@ function ours() {
 }
 
 function packageAbove(address?: string) {
-  // A bundle for CommonJS has no address.
+  // In a CommonJS bundle, import.meta.url is undefined.
   let folder = address === undefined ? '/' : fileURLToPath(address)
   while (folder !== dirname(folder)) {
     folder = dirname(folder)

@@ -1,12 +1,18 @@
-/** A subcommand of `preforkd`, such as `ctl`. Each is loaded in full only when it is asked for. */
+/**
+ * The interface of a `preforkd` subcommand, such as `ctl`. Its implementation is loaded only when
+ * it is run.
+ */
 
 import type { Command } from 'commander'
 
 export interface Subcommand {
-  /** What people type. */
+  /** The command names that users type. */
   readonly names: readonly string[]
-  /** What they may type after it, for help and completion. */
+  /** The arguments that may follow the name, for help and completion. */
   readonly words?: readonly string[]
-  /** Makes it for commander. When it is asked for, `run` gets what does it, and resolves to the exit code. */
+  /**
+   * Creates the commander commands. When one is selected, it passes `run` a function that executes
+   * it and resolves to the exit code.
+   */
   create(run: (does: () => Promise<number>) => void): Command[]
 }

@@ -1,4 +1,7 @@
-/** Refuses to be part of a bundle. Imported before all else, because other packages fail there with words that say nothing. */
+/**
+ * Throws if preforkd was bundled into another program. Imported first, because other packages would
+ * fail there with obscure errors.
+ */
 
 import { packageFolder } from './package.js'
 
